@@ -44,9 +44,9 @@ internal sealed class BlobContainerTarget(BlobContainerClient container, string 
 
     protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
     {
-        BlobDownloadOptions range = new() { Range = new HttpRange(offset, buffer.Length) };
+        BlobDownloadOptions downloadOptions = new() { Range = new HttpRange(offset, buffer.Length) };
         using BlobDownloadStreamingResult response =
-            await container.GetBlobClient(key).DownloadStreamingAsync(range, request.Token).ConfigureAwait(false);
+            await container.GetBlobClient(key).DownloadStreamingAsync(downloadOptions, request.Token).ConfigureAwait(false);
         return await request.ReceiveAsync(response.Content, response.Details.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 

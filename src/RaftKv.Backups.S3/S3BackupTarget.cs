@@ -56,7 +56,7 @@ public static class S3BackupTarget
         if (query.AllKeys.Any(key => key is not ("region" or "endpoint" or "addressing") || query.GetValues(key) is not [{ Length: > 0 }]))
             throw new ArgumentException("The URL's query may only set region, endpoint and addressing, each once.");
         (string? region, string? endpoint) = (query["region"], query["endpoint"]);
-        if (endpoint is not null && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? service) && service.Scheme is "http" or "https"))
+        if (endpoint is not null && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? serviceUrl) && serviceUrl.Scheme is "http" or "https"))
             throw new ArgumentException("The URL's endpoint must begin with https:// or http://.");
         if (query["addressing"] is not (null or "path" or "virtual"))
             throw new ArgumentException("The URL's addressing must be path or virtual.");
@@ -85,8 +85,8 @@ public static class S3BackupTarget
             HttpClientFactory = http,
         };
         // The SDK's own settings, such as AWS_ENDPOINT_URL_S3, may name an endpoint too.
-        if ((endpoint ?? config.ServiceURL) is { Length: > 0 } service)
-            (config.ServiceURL, config.ForcePathStyle, config.AuthenticationRegion) = (service, addressing != "virtual", region);
+        if ((endpoint ?? config.ServiceURL) is { Length: > 0 } serviceUrl)
+            (config.ServiceURL, config.ForcePathStyle, config.AuthenticationRegion) = (serviceUrl, addressing != "virtual", region);
         else if (region is not null)
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
         else if (config.RegionEndpoint is null)

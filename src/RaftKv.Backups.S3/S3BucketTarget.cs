@@ -19,7 +19,7 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
                 BucketName = bucket,
                 Key = key,
                 InputStream = request.CreateBodyStream(content),
-                MD5Digest = Digest(content),
+                MD5Digest = ComputeMd5Base64(content),
                 UseChunkEncoding = false,
             },
             request.Token),
@@ -38,13 +38,13 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
                 UploadPartRequest CreatePartRequest(Stream body) => new()
                 {
                     BucketName = bucket, Key = key, UploadId = uploadId, PartNumber = index + 1,
-                    InputStream = body, MD5Digest = Digest(content), UseChunkEncoding = false,
+                    InputStream = body, MD5Digest = ComputeMd5Base64(content), UseChunkEncoding = false,
                 };
-                UploadPartResponse stored = await RequestAsync(
+                UploadPartResponse partResponse = await RequestAsync(
                     "write to", request => client.Value.UploadPartAsync(CreatePartRequest(request.CreateBodyStream(content)), request.Token),
                     cancellationToken)
                     .ConfigureAwait(false);
-                completeRequest.PartETags.Add(new PartETag(index + 1, stored.ETag));
+                completeRequest.PartETags.Add(new PartETag(index + 1, partResponse.ETag));
             }
             await RequestAsync("write to", request => client.Value.CompleteMultipartUploadAsync(completeRequest, request.Token), cancellationToken)
                 .ConfigureAwait(false);
@@ -52,9 +52,9 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
         catch
         {
             // S3 charges for the parts until the upload is aborted. If that fails too, the first failure is the one to report.
-            using CancellationTokenSource deadline = new(AbortTimeMax, Time);
-            Task abort = client.Value.AbortMultipartUploadAsync(bucket, key, uploadId, deadline.Token);
-            await abort.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            using CancellationTokenSource deadline = new(AbortTimeMax, TimeProvider);
+            Task abortTask = client.Value.AbortMultipartUploadAsync(bucket, key, uploadId, deadline.Token);
+            await abortTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
     }
@@ -80,5 +80,5 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
         failure is AmazonS3Exception { StatusCode: not 0 } serviceError ? ((int)serviceError.StatusCode, serviceError.ErrorCode) : null;
 
     [SuppressMessage("Security", "CA5351", Justification = "The protocol's checksum against damage in transit.")]
-    private static string Digest(ArraySegment<byte> content) => Convert.ToBase64String(MD5.HashData(content));
+    private static string ComputeMd5Base64(ArraySegment<byte> content) => Convert.ToBase64String(MD5.HashData(content));
 }

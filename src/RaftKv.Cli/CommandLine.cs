@@ -19,9 +19,9 @@ public static class CommandLine
     /// <returns>The process's exit code.</returns>
     public static Task<int> RunAsync(string program, string[] args, Surroundings around)
     {
-        if (args is [("grpc-proxy" or "gateway") and var proxy, ..])
+        if (args is [("grpc-proxy" or "gateway") and var proxyCommand, ..])
         {
-            around.Errors.WriteLine($"{proxy} is not part of this program. Run etcd's, with this cluster's client URLs as its --endpoints.");
+            around.Errors.WriteLine($"{proxyCommand} is not part of this program. Run etcd's, with this cluster's client URLs as its --endpoints.");
             return Task.FromResult(2);
         }
         if (Path.GetFileNameWithoutExtension(program) == "etcd")
@@ -34,7 +34,7 @@ public static class CommandLine
                 around.Errors.WriteLine($"raftkv {args[0]} has no option {option}.");
                 return Task.FromResult(2);
             case "--version" or "-version" or "version":
-                around.Output.Write(VersionText.Text(around.Variables["ETCD_STATED_VERSION"] as string));
+                around.Output.Write(VersionText.Format(around.Variables["ETCD_STATED_VERSION"] as string));
                 return Task.FromResult(0);
             case "--help" or "-help" or "-h" or "help":
                 around.Output.Write(Usage);
@@ -42,10 +42,11 @@ public static class CommandLine
             case null:
                 around.Errors.Write(Usage);
                 return Task.FromResult(2);
-            case { } name when ToolCommands.Has(name):
+            case { } name when ToolCommands.HasCommand(name):
                 return ToolCommands.RunAsync(args, around);
-            case { } other:
-                around.Errors.WriteLine($"There is no command {other}.{(other.StartsWith('-') ? " Put options after the command." : "")}");
+            case { } otherCommand:
+                around.Errors.WriteLine(
+                    $"There is no command {otherCommand}.{(otherCommand.StartsWith('-') ? " Put options after the command." : "")}");
                 around.Errors.Write(Usage);
                 return Task.FromResult(2);
         }

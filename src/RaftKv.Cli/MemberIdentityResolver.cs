@@ -27,13 +27,13 @@ internal static class MemberIdentityResolver
     /// <exception cref="SettingsException">The member was not added to the cluster, or no member of the cluster was reachable.</exception>
     public static async Task<MemberIdentity> ResolveAsync(ServerSettings settings, ICertificateSource? certificates)
     {
-        if (MemberIdentityFile.Read(settings.DataDirectory) is { } existing)
+        if (MemberIdentityFile.Read(settings.DataDirectory) is { } existingIdentity)
         {
-            return settings.ForcesNewCluster || existing.NextStoreName is not null
-                ? ForceNewCluster(settings.DataDirectory, settings.LogDirectory, existing)
-                : existing;
+            return settings.ForcesNewCluster || existingIdentity.NextStoreName is not null
+                ? ForceNewCluster(settings.DataDirectory, settings.LogDirectory, existingIdentity)
+                : existingIdentity;
         }
-        MemberIdentity identity = settings.JoinsExisting
+        MemberIdentity identity = settings.JoinsExistingCluster
             ? await FindSelfAsync(settings, certificates).ConfigureAwait(false)
             : CreateBootstrapIdentity(settings);
         MemberIdentityFile.Write(settings.DataDirectory, identity);
@@ -42,27 +42,28 @@ internal static class MemberIdentityResolver
 
     // Turns this member into a one-member cluster. The cluster gets a new name, so that the old members cannot disturb it. If this is interrupted,
     // the next start completes it.
-    public static MemberIdentity ForceNewCluster(string dataDirectory, string? logDirectory, MemberIdentity existing)
+    public static MemberIdentity ForceNewCluster(string dataDirectory, string? logDirectory, MemberIdentity existingIdentity)
     {
-        string next = existing.NextStoreName ?? ClusterNames.ElementAtOrDefault(Array.IndexOf(ClusterNames, existing.StoreName) + 1)
+        string nextStoreName = existingIdentity.NextStoreName
+            ?? ClusterNames.ElementAtOrDefault(Array.IndexOf(ClusterNames, existingIdentity.StoreName) + 1)
             ?? throw new SettingsException(
                 $"a new cluster was already forced {ForceNewClusterCountMax} times, which is the limit; restore a backup instead");
         // Check before recording NextStoreName. Otherwise the next start would complete an operation that was refused.
         string store = DataDirectoryLayout.StorePath(dataDirectory);
         LayoutMigration.RequireStopped(store);
         KeyValueStoreOptions options = new() { DataDirectory = store, LogDirectory = WalDirectoryLocator.Find(store, logDirectory) };
-        MemberIdentityFile.Write(dataDirectory, existing with { NextStoreName = next });
+        MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextStoreName });
         try
         {
-            StoreRecovery.ForceNewCluster(options, next);
+            StoreRecovery.ForceNewCluster(options, nextStoreName);
         }
-        catch (RaftKvException e) when (existing.NextStoreName is not null && e.Error == RaftKvError.InvalidOptions)
+        catch (RaftKvException e) when (existingIdentity.NextStoreName is not null && e.Error == RaftKvError.InvalidOptions)
         {
             // An interrupted run already renamed the store, and only the identity file is out of date.
         }
-        MemberIdentity forced = existing with { StoreName = next, NextStoreName = null };
-        MemberIdentityFile.Write(dataDirectory, forced);
-        return forced;
+        MemberIdentity newIdentity = existingIdentity with { StoreName = nextStoreName, NextStoreName = null };
+        MemberIdentityFile.Write(dataDirectory, newIdentity);
+        return newIdentity;
     }
 
     private static MemberIdentity CreateBootstrapIdentity(ServerSettings settings) => new(
@@ -77,7 +78,7 @@ internal static class MemberIdentityResolver
 
     private static async Task<MemberIdentity> FindSelfAsync(ServerSettings settings, ICertificateSource? certificates)
     {
-        settings.Peers.AddFallbacks(settings.InitialCluster.Members);
+        settings.PeerUrlResolver.AddFallbacks(settings.InitialCluster.Members);
         List<string> failures = [];
         bool gotResponse = false;
         foreach (string url in settings.InitialCluster.Members.Where(member => member != settings.InitialCluster.Self)
@@ -91,8 +92,8 @@ internal static class MemberIdentityResolver
                 {
                     (string name, NodeId? self) = await QueryAsync(
                         EtcdUrlParser.ToDialAddress(url), ownAddress, certificates, timeout.Token).ConfigureAwait(false);
-                    if (self is { } found)
-                        return new MemberIdentity(name, found.Value, true, []);
+                    if (self is { } ownNodeId)
+                        return new MemberIdentity(name, ownNodeId.Value, true, []);
                 }
                 gotResponse = true;
             }

@@ -8,7 +8,7 @@ internal static class RuntimeTuning
 
     public static void Apply()
     {
-        ThreadPool.GetMinThreads(out int workers, out int completions);
-        ThreadPool.SetMinThreads(workers + SpareThreads, completions);
+        ThreadPool.GetMinThreads(out int workerThreads, out int completionPortThreads);
+        ThreadPool.SetMinThreads(workerThreads + SpareThreads, completionPortThreads);
     }
 }

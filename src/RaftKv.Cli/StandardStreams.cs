@@ -9,12 +9,12 @@ namespace RaftKv.Cli;
 internal static class StandardStreams
 {
     public static TextWriter Output { get; } =
-        OperatingSystem.IsWindows() ? Console.Out : Open(Console.IsOutputRedirected ? Console.OpenStandardOutput() : Terminal(1));
+        OperatingSystem.IsWindows() ? Console.Out : Open(Console.IsOutputRedirected ? Console.OpenStandardOutput() : OpenTerminal(1));
 
     public static TextWriter Errors { get; } =
-        OperatingSystem.IsWindows() ? Console.Error : Open(Console.IsErrorRedirected ? Console.OpenStandardError() : Terminal(2));
+        OperatingSystem.IsWindows() ? Console.Error : Open(Console.IsErrorRedirected ? Console.OpenStandardError() : OpenTerminal(2));
 
-    private static FileStream Terminal(int descriptor) => new(new SafeFileHandle(descriptor, ownsHandle: false), FileAccess.Write, bufferSize: 0);
+    private static FileStream OpenTerminal(int descriptor) => new(new SafeFileHandle(descriptor, ownsHandle: false), FileAccess.Write, bufferSize: 0);
 
     // The buffer holds a whole log line, so that the line reaches a pipe in one write.
     private static TextWriter Open(Stream stream) =>

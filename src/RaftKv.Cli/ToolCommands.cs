@@ -19,7 +19,7 @@ internal static class ToolCommands
     private const int InterruptedExitCode = 130;
 
     /// <summary>Whether a command with this name exists.</summary>
-    public static bool Has(string name) => CreateWithoutOutput().Subcommands.Any(command => command.Name == name);
+    public static bool HasCommand(string name) => CreateWithoutOutput().Subcommands.Any(command => command.Name == name);
 
     /// <summary>Lists the commands with their descriptions, for the usage text.</summary>
     public static IEnumerable<(string Name, string Text)> List() =>
@@ -30,7 +30,7 @@ internal static class ToolCommands
     public static async Task<int> RunAsync(string[] args, Surroundings environment)
     {
         // A key, a value or the name of a queue may begin with @, which the parser would otherwise treat as a response file.
-        ParserConfiguration? parserConfiguration = KeyCommands.Names.Contains(args[0]) || args[0] == "queues"
+        ParserConfiguration? parserConfiguration = KeyCommands.CommandNames.Contains(args[0]) || args[0] == "queues"
             ? new() { ResponseFileTokenReplacer = null }
             : null;
         ParseResult parsed = Create(new ToolOutput(environment.Output, environment.Errors), environment.Variables).Parse(args, parserConfiguration);
@@ -64,7 +64,7 @@ internal static class ToolCommands
             bool needsOutcomeNote = e is RaftKvException { Outcome: WriteOutcome.Unknown }
                 && !e.Message.Contains(UnknownOutcomeNote, StringComparison.Ordinal);
             environment.Errors.WriteLine(
-                TerminalEscaper.Escape(needsOutcomeNote ? $"{e.Message} {UnknownOutcomeNote}" : e.Message, keepsLines: true));
+                TerminalEscaper.Escape(needsOutcomeNote ? $"{e.Message} {UnknownOutcomeNote}" : e.Message, keepsLineBreaks: true));
             if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
                 environment.Errors.WriteLine("This cluster requires authentication: add --user name:password.");
             return FailureExitCode;
@@ -84,18 +84,18 @@ internal static class ToolCommands
         DoctorCommand.Create(output, new(variables)),
         TopCommand.Create(output, new(variables)),
         MemberCommands.Create(output, new(variables)),
-        MemberCommands.MoveLeader(output, new(variables)),
-        KeyCommands.Get(output, new(variables)),
-        KeyCommands.List(output, new(variables)),
-        KeyCommands.Put(output, new(variables)),
-        KeyCommands.Delete(output, new(variables)),
+        MemberCommands.CreateMoveLeaderCommand(output, new(variables)),
+        KeyCommands.CreateGetCommand(output, new(variables)),
+        KeyCommands.CreateListCommand(output, new(variables)),
+        KeyCommands.CreatePutCommand(output, new(variables)),
+        KeyCommands.CreateDeleteCommand(output, new(variables)),
         ReplicatedObjectCommands.Create(output, () => new(variables)),
         JobCommands.Create(output, () => new(variables)),
         QueueCommands.Create(output, () => new(variables)),
-        MaintenanceCommands.Compact(output, new(variables)),
+        MaintenanceCommands.CreateCompactCommand(output, new(variables)),
         EraseCommand.Create(output, new(variables)),
-        MaintenanceCommands.Disarm(output, new(variables)),
-        MaintenanceCommands.ActivateFormat(output, new(variables)),
+        MaintenanceCommands.CreateDisarmCommand(output, new(variables)),
+        MaintenanceCommands.CreateActivateFormatCommand(output, new(variables)),
         SnapshotCommands.Create(output, new(variables), new(variables)),
         ExportCommand.Create(output, new(variables)),
         CheckEtcdCommand.Create(output, new(variables)),

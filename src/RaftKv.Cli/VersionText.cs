@@ -11,7 +11,7 @@ internal static class VersionText
         typeof(VersionText).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "0";
 
     /// <param name="etcdVersion">The etcd version to report, or null for the default.</param>
-    public static string Text(string? etcdVersion) => $"""
+    public static string Format(string? etcdVersion) => $"""
         etcd Version: {(string.IsNullOrEmpty(etcdVersion) ? EtcdApiOptions.EtcdVersion : etcdVersion)}
         RaftKv Version: {ProductVersion}
         .NET Version: {Environment.Version}

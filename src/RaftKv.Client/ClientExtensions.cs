@@ -9,7 +9,7 @@ namespace RaftKv.Client;
 /// <summary>Registers a client with dependency injection.</summary>
 public static class ClientExtensions
 {
-    private const string Section = "RaftKv:Client";
+    private const string SectionName = "RaftKv:Client";
     private const string ConnectionName = "RaftKv";
 
     /// <summary>
@@ -39,7 +39,7 @@ public static class ClientExtensions
 
     private static void BindOptions(IConfiguration root, RaftKvClientOptions options)
     {
-        foreach (IConfigurationSection setting in root.GetSection(Section).GetChildren())
+        foreach (IConfigurationSection setting in root.GetSection(SectionName).GetChildren())
         {
             if (ApplySetting(setting, root, options) is { } error)
                 throw new RaftKvException(error, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };

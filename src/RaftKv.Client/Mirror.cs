@@ -9,17 +9,17 @@ namespace RaftKv.Client;
 /// <remarks>It works with any <see cref="IKeyValueStore"/>. The whole range is held in memory.</remarks>
 public sealed class Mirror : IAsyncDisposable
 {
-    private readonly WatchedRangeCache<MirrorView> _follower;
+    private readonly WatchedRangeCache<MirrorView> _cache;
 
-    private Mirror(WatchedRangeCache<MirrorView> follower) => _follower = follower;
+    private Mirror(WatchedRangeCache<MirrorView> cache) => _cache = cache;
 
     /// <summary>The latest values, all from the same revision.</summary>
     /// <exception cref="RaftKvException">The store has ended the watch, for example for lack of permissions, so the view would be stale.</exception>
     /// <exception cref="ObjectDisposedException">The store was closed while the mirror was following it.</exception>
-    public MirrorView Present => _follower.Failure is { } failure ? throw failure : _follower.Current;
+    public MirrorView Present => _cache.Failure is { } failure ? throw failure : _cache.Current;
 
     /// <summary>Completes when the mirror is closed or has failed. After a failure, <see cref="Present"/> throws the reason.</summary>
-    public Task Completion => _follower.Completion;
+    public Task Completion => _cache.Completion;
 
     /// <summary>Reads a range and follows its changes.</summary>
     /// <param name="store">The store.</param>
@@ -30,16 +30,16 @@ public sealed class Mirror : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(range);
-        WatchedRangeCache<MirrorView> follower = new(store, range, Apply, TimeProvider.System, nameof(Mirror));
-        await follower.StartAsync(cancellationToken).ConfigureAwait(false);
-        return new Mirror(follower);
+        WatchedRangeCache<MirrorView> cache = new(store, range, Apply, TimeProvider.System, nameof(Mirror));
+        await cache.StartAsync(cancellationToken).ConfigureAwait(false);
+        return new Mirror(cache);
     }
 
     /// <summary>Yields the current view, and then the view after each change. Changes in quick succession may be combined.</summary>
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
     /// <exception cref="RaftKvException">The watch failed permanently, for example for lack of permissions.</exception>
     /// <exception cref="ObjectDisposedException">The mirror or its store was closed.</exception>
-    public IAsyncEnumerable<MirrorView> FollowAsync(CancellationToken cancellationToken = default) => _follower.FollowAsync(cancellationToken);
+    public IAsyncEnumerable<MirrorView> FollowAsync(CancellationToken cancellationToken = default) => _cache.FollowAsync(cancellationToken);
 
     /// <summary>Waits until the mirror includes a revision, such as the revision of your own write, and returns its view.</summary>
     /// <inheritdoc cref="FollowAsync"/>
@@ -57,11 +57,11 @@ public sealed class Mirror : IAsyncDisposable
     }
 
     /// <summary>Stops updating the mirror.</summary>
-    public ValueTask DisposeAsync() => _follower.StopAsync();
+    public ValueTask DisposeAsync() => _cache.StopAsync();
 
-    private static MirrorView Apply(MirrorView? before, IEnumerable<(string Key, KeyValue? Pair)> changes, long revision)
+    private static MirrorView Apply(MirrorView? previousView, IEnumerable<(string Key, KeyValue? Pair)> changes, long revision)
     {
-        IImmutableDictionary<string, KeyValue> items = before?.Items ?? ImmutableDictionary.Create<string, KeyValue>(StringComparer.Ordinal);
+        IImmutableDictionary<string, KeyValue> items = previousView?.Items ?? ImmutableDictionary.Create<string, KeyValue>(StringComparer.Ordinal);
         foreach ((string key, KeyValue? pair) in changes)
             items = pair is null ? items.Remove(key) : items.SetItem(key, pair);
         return new MirrorView { Revision = revision, Items = items };

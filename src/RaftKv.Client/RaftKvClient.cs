@@ -32,19 +32,19 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 {
     private static readonly TimeSpan HistoryProbeTimeout = TimeSpan.FromSeconds(1);
     private static readonly WatchOptions DefaultWatchOptions = new();
-    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+    private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _stoppingSource = new();
     private readonly TimeProvider _leaseClock;
     private readonly TimeSpan _requestTimeout;
     private readonly ClientMetrics _metrics;
-    private readonly EndpointBalancer _connections;
+    private readonly EndpointBalancer _balancer;
     private readonly ClientAuthenticator _authenticator;
     private readonly RetryingCallRunner _callRunner;
     private readonly ReadBatcher _readBatcher;
     private readonly ClientWriter _writer;
     private readonly RemoteTtlWriter _ttlWriter;
-    private readonly RemoteWatchHub _watches;
+    private readonly RemoteWatchHub _watchHub;
     private readonly CachePrefixDeclarer _cachePrefixDeclarer;
     private readonly WatchStartRevisionResolver _watchStartResolver;
     private int _isClosed;
@@ -65,23 +65,23 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         ILogger log = (ILogger?)resolvedOptions.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseClock = scheduler ?? Node.ContinuousClock.Instance;
-        _connections = new EndpointBalancer(resolvedOptions.ValidateAndGetAddresses(), resolvedOptions, channelFactory
+        _balancer = new EndpointBalancer(resolvedOptions.ValidateAndGetAddresses(), resolvedOptions, channelFactory
             ?? ((address, closed) => new HttpGrpcChannel(address, resolvedOptions, closed)), time, log);
         _requestTimeout = resolvedOptions.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
         _authenticator = new ClientAuthenticator(
             resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, Scheduler.Of(time));
-        _callRunner = new RetryingCallRunner(_connections, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _stopping.Token);
+        _callRunner = new RetryingCallRunner(_balancer, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _stoppingSource.Token);
         _readBatcher = new ReadBatcher(_callRunner, time);
         _cachePrefixDeclarer = new CachePrefixDeclarer(_callRunner, time, log);
-        _writer = new ClientWriter(_callRunner, resolvedOptions.RequestTimeout, resolvedOptions.AnswerBytesMax, time, _stopping.Token);
-        _watches = new RemoteWatchHub(_connections, _authenticator, resolvedOptions.WatchBufferBytes, _metrics, log, _stopping.Token);
+        _writer = new ClientWriter(_callRunner, resolvedOptions.RequestTimeout, resolvedOptions.AnswerBytesMax, time, _stoppingSource.Token);
+        _watchHub = new RemoteWatchHub(_balancer, _authenticator, resolvedOptions.WatchBufferBytes, _metrics, log, _stoppingSource.Token);
         _watchStartResolver = new WatchStartRevisionResolver(async range =>
-            (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
+            (await RangeAsync(KeyRange.Single(range.Start), CountOnlyOptions).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeaseClient(_callRunner);
         _ttlWriter = new RemoteTtlWriter(
             _writer, new SharedLeasePool(Leases, _leaseClock) { CallTimeout = new(time, resolvedOptions.RequestTimeout) });
-        Administration = new ClusterAdministration(_connections, _callRunner, _authenticator);
+        Administration = new ClusterAdministration(_balancer, _callRunner, _authenticator);
     }
 
     /// <summary>Creates a client with the default options.</summary>
@@ -98,7 +98,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <summary>Administers the cluster: members, users, alarms and backups.</summary>
     public ClusterAdministration Administration { get; }
 
-    TimeProvider IRemoteStore.Time => _leaseClock;
+    TimeProvider IRemoteStore.TimeProvider => _leaseClock;
 
     bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 
@@ -118,8 +118,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         ReadOnlyMemory<byte> key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         RangeOptions rangeOptions = new() { Serializable = options?.Serializable ?? false, Revision = options?.Revision ?? 0 };
-        RangeResult found = await RangeAsync(KeyRange.Single(key), rangeOptions, cancellationToken).ConfigureAwait(false);
-        return found.Items is [var pair] ? pair : null;
+        RangeResult rangeResult = await RangeAsync(KeyRange.Single(key), rangeOptions, cancellationToken).ConfigureAwait(false);
+        return rangeResult.Items is [var pair] ? pair : null;
     }
 
     /// <inheritdoc/>
@@ -134,10 +134,10 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         }
         try
         {
-            RangeResponse found = await _callRunner.RunAsync(
+            RangeResponse rangeResult = await _callRunner.RunAsync(
                 request.Serializable ? CallKind.LocalRead : CallKind.Read,
                 attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
-            return ResultMapper.ToRangeResult(found, found.Header.Revision);
+            return ResultMapper.ToRangeResult(rangeResult, rangeResult.Header.Revision);
         }
         catch (RpcException rejection)
         {
@@ -151,13 +151,13 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
         RangeOptions resolvedOptions = options ?? new RangeOptions();
         ClientRequestValidator.CheckPagingOptions(resolvedOptions);
-        long remaining = resolvedOptions.Limit == 0 ? long.MaxValue : resolvedOptions.Limit;
+        long remainingCount = resolvedOptions.Limit == 0 ? long.MaxValue : resolvedOptions.Limit;
         long revision = resolvedOptions.Revision;
-        for (KeyRange? rest = range; rest is not null && remaining > 0;)
+        for (KeyRange? remainingRange = range; remainingRange is not null && remainingCount > 0;)
         {
             RangeOptions pageOptions = new()
             {
-                Limit = (int)Math.Min(remaining, resolvedOptions.PageSize),
+                Limit = (int)Math.Min(remainingCount, resolvedOptions.PageSize),
                 Revision = revision,
                 Serializable = resolvedOptions.Serializable,
                 KeysOnly = resolvedOptions.KeysOnly,
@@ -166,12 +166,12 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
                 CreateRevisionMin = resolvedOptions.CreateRevisionMin,
                 CreateRevisionMax = resolvedOptions.CreateRevisionMax,
             };
-            RangeResult found = await RangeAsync(rest, pageOptions, cancellationToken).ConfigureAwait(false);
-            revision = revision <= 0 ? found.Revision : revision;
-            remaining -= found.Items.Count;
-            foreach (KeyValue pair in found.Items)
+            RangeResult rangeResult = await RangeAsync(remainingRange, pageOptions, cancellationToken).ConfigureAwait(false);
+            revision = revision <= 0 ? rangeResult.Revision : revision;
+            remainingCount -= rangeResult.Items.Count;
+            foreach (KeyValue pair in rangeResult.Items)
                 yield return pair;
-            rest = found.More ? RangeAfter(rest, found.Items[^1].Key) : null;
+            remainingRange = rangeResult.More ? RangeAfter(remainingRange, rangeResult.Items[^1].Key) : null;
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
@@ -198,10 +198,10 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         TxnRequest request = RequestMapper.ToTxnRequest(transaction);
-        if (transaction is { Compares: [var first, ..], Success.Count: 0, Failure.Count: 0 })
+        if (transaction is { Compares: [var firstCompare, ..], Success.Count: 0, Failure.Count: 0 })
         {
             // etcd serves a transaction without operations from one member's local state. Adding a read makes it linearizable.
-            RequestOp dummyRead = new() { RequestRange = RequestMapper.ToRangeRequest(KeyRange.Single(first.Keys.Start), CountOnly) };
+            RequestOp dummyRead = new() { RequestRange = RequestMapper.ToRangeRequest(KeyRange.Single(firstCompare.Keys.Start), CountOnlyOptions) };
             request.Success.Add(dummyRead);
             request.Failure.Add(dummyRead);
         }
@@ -245,29 +245,29 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         WatchOptions watchOptions = options ?? DefaultWatchOptions;
         ClientRequestValidator.Check(range);
         ClientRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
-        Task<long> startRevision = watchOptions.FromRevision == 0
+        Task<long> startRevisionTask = watchOptions.FromRevision == 0
             ? _watchStartResolver.GetNextRevisionAsync(range)
             : Task.FromResult(watchOptions.FromRevision);
-        return _watches.WatchAsync(range, watchOptions, startRevision, cancellationToken);
+        return _watchHub.WatchAsync(range, watchOptions, startRevisionTask, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         CompactionRequest request = new() { Revision = revision };
-        bool wasRepeated = false;
+        bool wasRetried = false;
         try
         {
             await _callRunner.RunAsync(
                 CallKind.RetryableWrite,
                 attempt =>
                 {
-                    wasRepeated = attempt.MayBeDuplicate;
+                    wasRetried = attempt.MayBeDuplicate;
                     return attempt.Endpoint.KvClient.CompactAsync(request, attempt.Options).ResponseAsync;
                 },
                 cancellationToken).ConfigureAwait(false);
         }
-        catch (RpcException error) when (wasRepeated && RpcErrorClassifier.IsCompacted(error))
+        catch (RpcException error) when (wasRetried && RpcErrorClassifier.IsCompacted(error))
         {
             // The previous attempt or another client has already compacted the revision.
         }
@@ -283,16 +283,16 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _watches.CloseAsync().ConfigureAwait(false);
-        _connections.Dispose();
+        await _stoppingSource.CancelAsync().ConfigureAwait(false);
+        await _watchHub.CloseAsync().ConfigureAwait(false);
+        _balancer.Dispose();
         _metrics.Dispose();
     }
 
     private static KeyRange RangeAfter(KeyRange range, ReadOnlyMemory<byte> lastKey)
     {
-        byte[] next = [.. lastKey.Span, 0];
-        return range.End is { } end ? KeyRange.Between(next, end) : KeyRange.From(next);
+        byte[] nextKey = [.. lastKey.Span, 0];
+        return range.End is { } end ? KeyRange.Between(nextKey, end) : KeyRange.From(nextKey);
     }
 
     private static IEnumerable<RangeOperation> HistoricalReads(Transaction transaction) =>
@@ -311,19 +311,19 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         KeyRange key = KeyRange.Single(range.Start);
         if (RpcErrorClassifier.IsFutureRevision(rejection))
         {
-            RangeResult current = await RangeAsync(key, CountOnly, cancellationToken).ConfigureAwait(false);
-            return new FutureRevisionException(revision, current.Revision);
+            RangeResult currentResult = await RangeAsync(key, CountOnlyOptions, cancellationToken).ConfigureAwait(false);
+            return new FutureRevisionException(revision, currentResult.Revision);
         }
         // The compacted revision itself can still be read, but not compacted again.
         WatchOptions watchOptions = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
         // The server must respond to a watch from a compacted revision. Any other watch may have nothing to report.
         bool isCompacted = await IsCompactedAsync(key, watchOptions.FromRevision, cancellationToken).ConfigureAwait(false);
-        using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : HistoryProbeTimeout, _connections.Time);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : HistoryProbeTimeout, _balancer.TimeProvider);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
             // If the watch delivers a batch, the history is intact, so a value was dropped. The change that replaced the value arrives immediately.
-            await foreach (WatchBatch batch in WatchAsync(isCompacting || EtcdKeyRange.IsEmpty(range) ? key : range, watchOptions, linked.Token)
+            await foreach (WatchBatch batch in WatchAsync(isCompacting || EtcdKeyRange.IsEmpty(range) ? key : range, watchOptions, linkedSource.Token)
                 .ConfigureAwait(false))
             {
                 return isCompacting

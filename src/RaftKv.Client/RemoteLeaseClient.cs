@@ -12,23 +12,28 @@ using LeaseStatus = RaftKv.Leases.LeaseStatus;
 namespace RaftKv.Client;
 
 /// <summary>The cluster's leases, as a client uses them. Requests about one lease are idempotent, so they can be retried.</summary>
-internal sealed class RemoteLeaseClient(RetryingCallRunner calls) : ILeases
+internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
 {
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
     {
-        long seconds = ClientRequestValidator.ToTtlSeconds(timeToLive);
+        long ttlSeconds = ClientRequestValidator.ToTtlSeconds(timeToLive);
         while (true)
         {
             // The client generates the ID, so that a retry does not grant a second lease.
             long lease = id == 0 ? NewRandomId() : id;
-            LeaseGrantRequest request = new() { ID = lease, TTL = seconds };
+            LeaseGrantRequest request = new() { ID = lease, TTL = ttlSeconds };
             try
             {
                 // A grant with a random ID is safe to retry. That includes the leases for expiring keys, whose IDs are random too.
                 CallKind kind = id == 0 || TtlLeaseIdRange.Contains(id) ? CallKind.RetryableWrite : CallKind.Write;
-                LeaseGrantResponse granted =
-                    await calls.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
-                return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromSeconds(granted.TTL), Revision = granted.Header?.Revision ?? 0 };
+                LeaseGrantResponse grantResponse =
+                    await callRunner.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
+                return new LeaseGrant
+                {
+                    Id = lease,
+                    TimeToLive = TimeSpan.FromSeconds(grantResponse.TTL),
+                    Revision = grantResponse.Header?.Revision ?? 0,
+                };
             }
             catch (RaftKvException conflict) when (id == 0 && conflict.Error == RaftKvError.LeaseTaken)
             {
@@ -39,17 +44,18 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner calls) : ILeases
 
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
-        long seconds = await calls.RunAsync(CallKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
-        return seconds > 0 ? new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromSeconds(seconds) } : throw NotFound(id);
+        long ttlSeconds = await callRunner.RunAsync(
+            CallKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+        return ttlSeconds > 0 ? new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromSeconds(ttlSeconds) } : throw LeaseNotFoundError(id);
     }
 
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
-        await calls.RunAsync(CallKind.RetryableWrite, attempt => RevokeAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+        await callRunner.RunAsync(CallKind.RetryableWrite, attempt => RevokeAsync(attempt, id), cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
         LeaseTimeToLiveRequest request = new() { ID = id, Keys = withKeys };
-        LeaseTimeToLiveResponse response = await calls.RunAsync(
+        LeaseTimeToLiveResponse response = await callRunner.RunAsync(
             CallKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseTimeToLiveAsync(request, attempt.Options).ResponseAsync, cancellationToken)
             .ConfigureAwait(false);
         if (response.TTL < 0)
@@ -66,7 +72,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner calls) : ILeases
 
     public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
     {
-        LeaseLeasesResponse response = await calls.RunAsync(
+        LeaseLeasesResponse response = await callRunner.RunAsync(
             CallKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseLeasesAsync(new LeaseLeasesRequest(), attempt.Options).ResponseAsync,
             cancellationToken)
             .ConfigureAwait(false);
@@ -78,7 +84,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner calls) : ILeases
 
     private static async Task<LeaseGrantResponse> GrantAsync(CallAttempt attempt, LeaseGrantRequest request)
     {
-        CallOptions options = SpaceReserveScope.Current == SpaceReserveUse.None
+        CallOptions options = SpaceReserveScope.CurrentUse == SpaceReserveUse.None
             ? attempt.Options
             : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWriteLimits.UseReserveHeaderName, "true")]);
         try
@@ -125,7 +131,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner calls) : ILeases
     private static long NewRandomId() =>
         TtlLeaseIdRange.MapOutsideRange(BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))));
 
-    private static RaftKvException NotFound(long id) =>
+    private static RaftKvException LeaseNotFoundError(long id) =>
         new($"There is no lease {id}: it has expired, was revoked or was never "
             + "granted.", WriteOutcome.NotApplied) { Error = RaftKvError.LeaseNotFound };
 }

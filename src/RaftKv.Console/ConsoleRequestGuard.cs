@@ -8,7 +8,7 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole;
 
 /// <summary>Authorizes the console's requests, audits them, and turns failures into error responses.</summary>
-internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPolicy hiddenKeys, ConsoleAuditRecorder audit)
+internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPolicy hiddenKeyPolicy, ConsoleAuditRecorder audit)
 {
     /// <summary>
     /// The header that scripts must send with a change. It prevents cross-site request forgery, because other sites' pages cannot set it.
@@ -42,7 +42,7 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
         bool isAuthorized = options.WritePolicy is not null || EndpointAuthorizationInspector.IsAuthorized(context);
         return options.ShowsConfidentialKeys || (isAuthorized && await MayWriteAsync(context).ConfigureAwait(false))
             ? ConfidentialKeys.None
-            : hiddenKeys.Keys;
+            : hiddenKeyPolicy.Keys;
     }
 
     /// <summary>Refuses a request about a key that is hidden from its user.</summary>
@@ -56,7 +56,7 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     public async ValueTask RequireAccessToBackupAsync(HttpContext context)
     {
         if (!(await GetHiddenKeysAsync(context).ConfigureAwait(false)).IsEmpty
-            && await hiddenKeys.BackupMayContainHiddenKeysAsync(context.RequestAborted).ConfigureAwait(false))
+            && await hiddenKeyPolicy.BackupMayContainHiddenKeysAsync(context.RequestAborted).ConfigureAwait(false))
             throw ConfidentialKeyError("The backup was refused, because it would contain confidential keys.");
     }
 
@@ -133,19 +133,19 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     // The same-origin check. Newer browsers always send Sec-Fetch-Site, and all browsers send Origin with a POST.
     private static bool IsSameOrigin(HttpRequest request, bool isWrite)
     {
-        string? site = request.Headers["Sec-Fetch-Site"];
-        if (site == "same-origin")
+        string? fetchSite = request.Headers["Sec-Fetch-Site"];
+        if (fetchSite == "same-origin")
             return true;
         string? origin = request.Headers.Origin;
         if (origin is not null)
-            return site is null && Uri.TryCreate(origin, UriKind.Absolute, out Uri? originUri) && originUri.Authority == request.Host.Value;
-        return site is null or "none" && (!isWrite || request.Headers.ContainsKey(CsrfHeaderName));
+            return fetchSite is null && Uri.TryCreate(origin, UriKind.Absolute, out Uri? originUri) && originUri.Authority == request.Host.Value;
+        return fetchSite is null or "none" && (!isWrite || request.Headers.ContainsKey(CsrfHeaderName));
     }
 
     private static int StatusOf(Exception error) => error switch
     {
         InvalidRequestException or JsonException or FormatException or FutureRevisionException => StatusCodes.Status400BadRequest,
-        BadHttpRequestException bad => bad.StatusCode,
+        BadHttpRequestException badRequest => badRequest.StatusCode,
         CompactedException => StatusCodes.Status410Gone,
         RaftKvException { Error: RaftKvError.MembershipRefused or RaftKvError.InvalidTarget or RaftKvError.NotLeader } =>
             StatusCodes.Status409Conflict,

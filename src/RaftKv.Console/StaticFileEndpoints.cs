@@ -9,7 +9,7 @@ namespace RaftKv.WebConsole;
 /// <summary>Serves the console's static files, which are embedded in the assembly.</summary>
 internal static class StaticFileEndpoints
 {
-    private const string Folder = "Page/";
+    private const string ResourcePrefix = "Page/";
     private const string IndexFileName = "index.html";
 
     // The policy forbids external resources and requests, framing by other pages, and inline scripts that user data could inject.
@@ -20,12 +20,12 @@ internal static class StaticFileEndpoints
     public static void Map(RouteGroupBuilder console)
     {
         Assembly assembly = typeof(StaticFileEndpoints).Assembly;
-        foreach (string name in assembly.GetManifestResourceNames().Where(name => name.StartsWith(Folder, StringComparison.Ordinal)))
+        foreach (string name in assembly.GetManifestResourceNames().Where(name => name.StartsWith(ResourcePrefix, StringComparison.Ordinal)))
         {
             using Stream stream = assembly.GetManifestResourceStream(name)!;
             byte[] content = new byte[stream.Length];
             stream.ReadExactly(content);
-            string file = name[Folder.Length..];
+            string file = name[ResourcePrefix.Length..];
             string etag = $"\"{Convert.ToHexStringLower(SHA256.HashData(content).AsSpan(0, 8))}\"";
             console.MapGet(file == IndexFileName ? "" : file, context => SendAsync(context, file, content, etag));
         }

@@ -49,29 +49,29 @@ public static class WebConsoleExtensions
         lifetime.ApplicationStarted.Register(() => monitor.Start(lifetime.ApplicationStopping));
         lifetime.ApplicationStopping.Register(monitor.Dispose);
 
-        RouteGroupBuilder console = endpoints.MapGroup(pattern);
+        RouteGroupBuilder consoleRoutes = endpoints.MapGroup(pattern);
         string[] prefixes =
             [.. services.GetServices<ConfidentialPrefix>().Where(keys => keys.StoreKey == options.StoreKey).Select(static keys => keys.Prefix)];
         ConsoleAuditRecorder audit = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
         ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, prefixes), audit);
-        console.WithMetadata(guard);
+        consoleRoutes.WithMetadata(guard);
         lifetime.ApplicationStarted.Register(() =>
         {
             string allowedActions = options is { AllowsWrites: true, WritePolicy: null } ? "read and change" : "read";
             if (EndpointAuthorizationInspector.IsUnprotected(services, guard))
                 ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), allowedActions, pattern);
         });
-        StaticFileEndpoints.Map(console);
-        JobAndQueueOperations work = new(store, time);
-        new StatusEndpoint(store, monitor, new ClusterDiagnosisCache(store, new StuckWorkDetector(work, time), time), guard).Map(console);
-        new KeyEndpoints(store, guard).Map(console);
-        new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(console);
-        new LeaseEndpoint(store, guard).Map(console);
-        new ReplicatedObjectEndpoints(store, guard).Map(console);
-        new JobEndpoint(new JobAdministrator(store, time), guard).Map(console);
-        new QueueEndpoints(store, work, guard).Map(console);
-        new JobQueueControlEndpoints(work, guard).Map(console);
-        new OperatorEndpoints(store, guard, time).Map(console);
-        return console;
+        StaticFileEndpoints.Map(consoleRoutes);
+        JobAndQueueOperations operations = new(store, time);
+        new StatusEndpoint(store, monitor, new ClusterDiagnosisCache(store, new StuckWorkDetector(operations, time), time), guard).Map(consoleRoutes);
+        new KeyEndpoints(store, guard).Map(consoleRoutes);
+        new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(consoleRoutes);
+        new LeaseEndpoint(store, guard).Map(consoleRoutes);
+        new ReplicatedObjectEndpoints(store, guard).Map(consoleRoutes);
+        new JobEndpoint(new JobAdministrator(store, time), guard).Map(consoleRoutes);
+        new QueueEndpoints(store, operations, guard).Map(consoleRoutes);
+        new JobQueueControlEndpoints(operations, guard).Map(consoleRoutes);
+        new OperatorEndpoints(store, guard, time).Map(consoleRoutes);
+        return consoleRoutes;
     }
 }

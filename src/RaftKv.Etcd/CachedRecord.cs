@@ -12,7 +12,7 @@ namespace RaftKv.Etcd;
 internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<ReadOnlyMemory<byte>, T> parse)
     where T : class
 {
-    private Entry? _current;
+    private Entry? _cachedEntry;
 
     /// <summary>
     /// Whether a read throws while the store is not open yet. Otherwise the record is reported as missing. Set this if a missing record would give
@@ -21,10 +21,10 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
     public bool NeedsOpenStore { get; init; }
 
     /// <summary>The value.</summary>
-    public T Value => Get().Value;
+    public T Value => GetEntry().Value;
 
     /// <summary>The value; null when there is no such record.</summary>
-    public T? ValueOrNull => Get() is { Version: > 0 } entry ? entry.Value : null;
+    public T? ValueOrNull => GetEntry() is { Version: > 0 } entry ? entry.Value : null;
 
     /// <summary>Updates the record with compare-and-swap, and retries on a conflict.</summary>
     /// <param name="change">
@@ -36,20 +36,20 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
         while (true)
         {
             StoreRecord? record = await records.GetAsync(name, false, cancellationToken).ConfigureAwait(false);
-            if (change(record?.Value ?? default) is not { } changed)
+            if (change(record?.Value ?? default) is not { } newValue)
                 return;
-            RecordChange written = new() { Name = name, Value = changed, Version = record?.Version ?? 0 };
-            if (await records.ChangeAsync([written], cancellationToken).ConfigureAwait(false) is not null)
+            RecordChange recordChange = new() { Name = name, Value = newValue, Version = record?.Version ?? 0 };
+            if (await records.ChangeAsync([recordChange], cancellationToken).ConfigureAwait(false) is not null)
                 return;
         }
     }
 
-    private Entry Get()
+    private Entry GetEntry()
     {
-        Entry? current = Volatile.Read(ref _current);
+        Entry? cachedEntry = Volatile.Read(ref _cachedEntry);
         long generation = records.Generation;
-        if (current?.Generation == generation)
-            return current;
+        if (cachedEntry?.Generation == generation)
+            return cachedEntry;
         StoreRecord? record;
         try
         {
@@ -61,12 +61,12 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
             || (e is RaftKvException { Error: RaftKvError.NotOpen } && !NeedsOpenStore))
         {
             // The store has stopped or is not open yet. Return the last known value; the call fails later if it uses the store.
-            return current ?? new Entry(parse(default), 0, generation);
+            return cachedEntry ?? new Entry(parse(default), 0, generation);
         }
         long version = record?.Version ?? 0;
-        current = new Entry(current?.Version == version ? current.Value : parse(record?.Value ?? default), version, generation);
-        Volatile.Write(ref _current, current);
-        return current;
+        cachedEntry = new Entry(cachedEntry?.Version == version ? cachedEntry.Value : parse(record?.Value ?? default), version, generation);
+        Volatile.Write(ref _cachedEntry, cachedEntry);
+        return cachedEntry;
     }
 
     private sealed record Entry(T Value, long Version, long Generation);

@@ -45,12 +45,13 @@ public static class EtcdApiExtensions
         services.Configure(configure ?? (static _ => { }));
         services.AddGrpc();
         services.AddOptions<Grpc.AspNetCore.Server.GrpcServiceOptions<RpcMethodRegistry>>().Configure<IOptions<EtcdApiOptions>>(
-            (grpc, api) => grpc.MaxReceiveMessageSize = api.Value.RequestBytesMax + MessageOverheadBytes);
+            (grpc, apiOptions) => grpc.MaxReceiveMessageSize = apiOptions.Value.RequestBytesMax + MessageOverheadBytes);
         services.TryAddSingleton(TimeProvider.System);
         services.AddSingleton<ConnectionLimit>().AddSingleton<SharedPortListenerFactory>();
         services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortListenerFactory>());
-        ApplicationUrlIsolationPolicy urls = new();
-        services.AddSingleton(urls).AddSingleton<IStartupFilter>(urls).AddSingleton<MatcherPolicy>(urls).AddSingleton<ApiLimits>();
+        ApplicationUrlIsolationPolicy isolationPolicy = new();
+        services.AddSingleton(isolationPolicy).AddSingleton<IStartupFilter>(isolationPolicy).AddSingleton<MatcherPolicy>(isolationPolicy)
+            .AddSingleton<ApiLimits>();
         services.AddSingleton<CallGate>().AddSingleton<RpcMethodRegistry>().AddSingleton<MemberRegistry>().AddSingleton<ResponseHeaderFactory>();
         services.AddSingleton<IServiceMethodProvider<RpcMethodRegistry>>(static provider => provider.GetRequiredService<RpcMethodRegistry>());
         services.AddSingleton<LongLivedStreamRunner>().AddSingleton<HealthEndpoints>().AddSingleton<JsonGateway>();
@@ -66,9 +67,9 @@ public static class EtcdApiExtensions
             static provider => provider.GetRequiredService<UnprotectedApiWarningService>());
         services.AddSingleton<ITokenProvider>(static provider =>
         {
-            EtcdApiOptions api = provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
+            EtcdApiOptions apiOptions = provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
             TimeProvider time = provider.GetRequiredService<TimeProvider>();
-            return api.Jwt is { } jwt ? new JwtTokenProvider(jwt, time) : new SimpleTokenProvider(api.TokenTime, time);
+            return apiOptions.Jwt is { } jwt ? new JwtTokenProvider(jwt, time) : new SimpleTokenProvider(apiOptions.TokenTime, time);
         });
         services.AddSingleton<MemberStartupService>().AddHostedService(static provider => provider.GetRequiredService<MemberStartupService>());
         services.AddSingleton<EtcdAlarmAdapter>().AddHostedService<PeerLatencyProbe>();
@@ -126,14 +127,14 @@ public static class EtcdApiExtensions
     public static IApplicationBuilder RequireEtcdRoot(this IApplicationBuilder app, PathString path)
     {
         ArgumentNullException.ThrowIfNull(app);
-        RootLoginMiddleware gate = app.ApplicationServices.GetRequiredService<RootLoginMiddleware>();
+        RootLoginMiddleware loginMiddleware = app.ApplicationServices.GetRequiredService<RootLoginMiddleware>();
         MemberStartupService startup = app.ApplicationServices.GetRequiredService<MemberStartupService>();
         return app.Use((context, next) =>
         {
             if (!context.Request.Path.StartsWithSegments(path))
                 return next(context);
             if (!startup.BlocksCalls)
-                return gate.InvokeAsync(context, next);
+                return loginMiddleware.InvokeAsync(context, next);
             // Reject the request, because a member that has not caught up may not know that authentication is enabled.
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
             return context.Response.WriteAsync("This member has not caught up with a leader yet.\n");
@@ -177,32 +178,33 @@ public static class EtcdApiExtensions
     private static void Map(IEndpointRouteBuilder endpoints)
     {
         IServiceProvider services = endpoints.ServiceProvider;
-        AddCalls(services.GetRequiredService<RpcMethodRegistry>(), services);
-        RouteGroupBuilder api = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrlIsolationPolicy>());
-        api.MapGrpcService<RpcMethodRegistry>().WithMetadata(services.GetRequiredService<UnprotectedApiWarningService>())
+        RegisterMethods(services.GetRequiredService<RpcMethodRegistry>(), services);
+        RouteGroupBuilder apiRoutes = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrlIsolationPolicy>());
+        apiRoutes.MapGrpcService<RpcMethodRegistry>().WithMetadata(services.GetRequiredService<UnprotectedApiWarningService>())
             .Add(services.GetRequiredService<RequestMemoryLimiter>().AddToEndpoint);
-        services.GetRequiredService<HealthEndpoints>().Map(api);
-        services.GetRequiredService<EtcdMetrics>().Map(api);
+        services.GetRequiredService<HealthEndpoints>().Map(apiRoutes);
+        services.GetRequiredService<EtcdMetrics>().Map(apiRoutes);
         if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)
-            services.GetRequiredService<JsonGateway>().Map(api);
+            services.GetRequiredService<JsonGateway>().Map(apiRoutes);
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(
             services.GetRequiredService<MemberStartupService>().CancelServing);
     }
 
-    private static void AddCalls(RpcMethodRegistry calls, IServiceProvider services)
+    private static void RegisterMethods(RpcMethodRegistry registry, IServiceProvider services)
     {
-        ApiRouteRegistrar.AddKvAndWatchRoutes(calls, services.GetRequiredService<KvService>(), services.GetRequiredService<WatchService>());
-        ApiRouteRegistrar.AddSessionWriteRoutes(calls, services.GetRequiredService<WritesService>());
+        ApiRouteRegistrar.AddKvAndWatchRoutes(registry, services.GetRequiredService<KvService>(), services.GetRequiredService<WatchService>());
+        ApiRouteRegistrar.AddSessionWriteRoutes(registry, services.GetRequiredService<WritesService>());
         ApiRouteRegistrar.AddClusterAndMaintenanceRoutes(
-            calls, services.GetRequiredService<ClusterService>(), services.GetRequiredService<MaintenanceService>());
-        ApiRouteRegistrar.AddLeaseRoutes(calls, services.GetRequiredService<LeaseService>());
-        ApiRouteRegistrar.AddLockAndElectionRoutes(calls, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());
-        ApiRouteRegistrar.AddAuthRoutes(calls, services.GetRequiredService<AuthService>());
+            registry, services.GetRequiredService<ClusterService>(), services.GetRequiredService<MaintenanceService>());
+        ApiRouteRegistrar.AddLeaseRoutes(registry, services.GetRequiredService<LeaseService>());
+        ApiRouteRegistrar.AddLockAndElectionRoutes(
+            registry, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());
+        ApiRouteRegistrar.AddAuthRoutes(registry, services.GetRequiredService<AuthService>());
         // Reflection is rarely used and slow to set up, so it is created on demand.
         Lazy<ReflectionServiceImpl> reflection = new(static () => new ReflectionServiceImpl(
             new[] { RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, HealthReflection.Descriptor }
                 .SelectMany(file => file.Services)));
-        ApiRouteRegistrar.AddHealthAndReflectionRoutes(calls, services.GetRequiredService<HealthService>(), reflection);
+        ApiRouteRegistrar.AddHealthAndReflectionRoutes(registry, services.GetRequiredService<HealthService>(), reflection);
     }
 
     // Sharing the application's server relies on private members of Kestrel. AddEtcdServer does not, so this remains only for backward compatibility.
@@ -211,7 +213,7 @@ public static class EtcdApiExtensions
         IServiceProvider services = kestrel.ApplicationServices;
         // A TLS port can be used without AddEtcdApi, so the service may be missing.
         ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, services.GetRequiredService<ILogger<ApiLimits>>());
-        limits.CaptureInitial(kestrel.Limits);
+        limits.CaptureInitialLimits(kestrel.Limits);
         services.GetService<ApplicationUrlIsolationPolicy>()?.RegisterServer(kestrel, limits);
         return new ApiPortBinder(kestrel, services)
         {

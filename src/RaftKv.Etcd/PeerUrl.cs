@@ -9,15 +9,15 @@ public static class PeerUrl
     /// <returns>The address, or null if the URL is invalid. A valid URL has the scheme http or https, a host, a port and no path.</returns>
     public static EndPoint? Address(string url)
     {
-        if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) || parsed.Scheme is not ("http" or "https")
-            || parsed.PathAndQuery.Length > 1 || parsed.Host.Length == 0 || !url.TrimEnd('/').EndsWith($":{parsed.Port}", StringComparison.Ordinal))
+        if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? uri) || uri.Scheme is not ("http" or "https")
+            || uri.PathAndQuery.Length > 1 || uri.Host.Length == 0 || !url.TrimEnd('/').EndsWith($":{uri.Port}", StringComparison.Ordinal))
         {
             return null;
         }
-        if (parsed.IdnHost == "localhost")
-            return new IPEndPoint(IPAddress.Loopback, parsed.Port);
-        return IPAddress.TryParse(parsed.IdnHost, out IPAddress? address)
-            ? new IPEndPoint(address, parsed.Port)
-            : new DnsEndPoint(parsed.IdnHost, parsed.Port);
+        if (uri.IdnHost == "localhost")
+            return new IPEndPoint(IPAddress.Loopback, uri.Port);
+        return IPAddress.TryParse(uri.IdnHost, out IPAddress? address)
+            ? new IPEndPoint(address, uri.Port)
+            : new DnsEndPoint(uri.IdnHost, uri.Port);
     }
 }

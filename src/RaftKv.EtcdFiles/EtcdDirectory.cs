@@ -71,14 +71,14 @@ public sealed class EtcdDirectory : IDisposable
         string databasePath = Path.Combine(snapFolder, "db");
         if (!File.Exists(databasePath))
             throw new EtcdFileException(databasePath, $"is missing, so the keys cannot be read. {MissingFilesAdvice}");
-        BoltFile opened = BoltFile.Open(databasePath);
+        BoltFile openedDatabase = BoltFile.Open(databasePath);
         try
         {
-            return Read(opened, snapFolder, WalLocator.ChooseWalFolder(opened, memberFolder, logDirectory));
+            return Read(openedDatabase, snapFolder, WalLocator.ChooseWalFolder(openedDatabase, memberFolder, logDirectory));
         }
         catch (Exception e)
         {
-            opened.Dispose();
+            openedDatabase.Dispose();
             if (e is UnauthorizedAccessException)
                 throw new EtcdFileException(memberFolder, $"cannot be read ({e.Message.TrimEnd('.')}); make it readable for this user.", e);
             throw;
@@ -97,13 +97,13 @@ public sealed class EtcdDirectory : IDisposable
         EtcdLog log = EtcdLog.Read(logFolder, entry => entry.Index > consistentIndex || EtcdMembership.Concerns(entry));
         ulong coveredIndex = Math.Max(consistentIndex, log.NewestSnapshot.Index);
         EtcdMembership storedMembers = MemberBucketReader.Read(database);
-        (ulong Index, EtcdMembership Members)? baseline = hasMembers && storedMembers.Members.Count > 0
+        (ulong Index, EtcdMembership Members)? membershipBaseline = hasMembers && storedMembers.Members.Count > 0
             ? (coveredIndex, storedMembers)
             : SnapFileMemberReader.ReadNewest(snapFolder, [.. log.Snapshots.Where(snapshot => snapshot.Index <= coveredIndex)]);
-        if (baseline is { } later && later.Index > consistentIndex)
+        if (membershipBaseline is { } laterSnapshot && laterSnapshot.Index > consistentIndex)
         {
             // The leader sent a snapshot that etcd had not installed yet. Read that database instead.
-            string receivedPath = Path.Combine(snapFolder, later.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
+            string receivedPath = Path.Combine(snapFolder, laterSnapshot.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
             if (!File.Exists(receivedPath) || receivedPath == database.Path)
             {
                 throw new EtcdFileException(
@@ -111,14 +111,14 @@ public sealed class EtcdDirectory : IDisposable
                     $"ends at entry {consistentIndex}, and the snapshot {receivedPath} with the later entries is missing. {MissingFilesAdvice}");
             }
             database.Dispose();
-            BoltFile newer = BoltFile.Open(receivedPath);
+            BoltFile receivedDatabase = BoltFile.Open(receivedPath);
             try
             {
-                return Read(newer, snapFolder, logFolder);
+                return Read(receivedDatabase, snapFolder, logFolder);
             }
             catch
             {
-                newer.Dispose();
+                receivedDatabase.Dispose();
                 throw;
             }
         }
@@ -130,10 +130,10 @@ public sealed class EtcdDirectory : IDisposable
                 + $"{MissingFilesAdvice}");
         }
         // The membership is rebuilt by replaying the log from this point, so the log must have no gap.
-        if (log.FirstIndex > (baseline?.Index ?? 0) + 1)
+        if (log.FirstIndex > (membershipBaseline?.Index ?? 0) + 1)
             throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: files before that are missing. {MissingFilesAdvice}");
-        EtcdDirectory directory = new(database, meta, log, baseline?.Members ?? new EtcdMembership());
-        directory.ReplayMembership(baseline?.Index ?? 0, storedMembers, hasMembers, logFolder);
+        EtcdDirectory directory = new(database, meta, log, membershipBaseline?.Members ?? new EtcdMembership());
+        directory.ReplayMembership(membershipBaseline?.Index ?? 0, storedMembers, hasMembers, logFolder);
         if (directory.Members.V2Keys.FirstKey is { } key)
         {
             throw new EtcdFileException(
@@ -153,7 +153,7 @@ public sealed class EtcdDirectory : IDisposable
                 Known = entry.Index;
             // etcd commits the addition of a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, up to
             // Included.
-            bool isLearnerUnknown = Members.AdditionalLearnerId(entry) is { } learner && !storedMembers.IsKnownId(learner);
+            bool isLearnerUnknown = Members.AdditionalLearnerId(entry) is { } learnerId && !storedMembers.IsKnownId(learnerId);
             if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && hasLearnerLimitFlag && entry.Index > Included))
             {
                 throw new EtcdFileException(

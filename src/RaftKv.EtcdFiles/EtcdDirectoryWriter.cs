@@ -36,11 +36,11 @@ public static class EtcdDirectoryWriter
         string walFolder = Path.Combine(temporaryFolder, "wal");
         OwnerOnlyFiles.CreateDirectory(snapFolder);
         OwnerOnlyFiles.CreateDirectory(walFolder);
-        EtcdSnapshotWriter database = new(content, members);
+        EtcdSnapshotWriter databaseWriter = new(content, members);
         using (FileStream file = OwnerOnlyFiles.Create(Path.Combine(snapFolder, "db")))
         {
-            using ProgressStream output = new(file, database.Length, progress);
-            database.Write(output);
+            using ProgressStream output = new(file, databaseWriter.Length, progress);
+            databaseWriter.Write(output);
             OwnerOnlyFiles.Flush(file);
         }
         using (FileStream file = OwnerOnlyFiles.Create(Path.Combine(walFolder, EtcdLogWriter.FirstSegmentName)))
@@ -53,9 +53,9 @@ public static class EtcdDirectoryWriter
         OwnerOnlyFiles.Move(temporaryFolder, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
     }
 
-    private static void WriteLog(EtcdLogWriter log, ulong clusterId, ulong self, EtcdMemberInfo[] members)
+    private static void WriteLog(EtcdLogWriter log, ulong clusterId, ulong ownMemberId, EtcdMemberInfo[] members)
     {
-        log.WriteHeader(self, clusterId);
+        log.WriteHeader(ownMemberId, clusterId);
         for (int index = 0; index < members.Length; index++)
         {
             ulong kind = members[index].IsLearner ? ConfChangeAddLearner : ConfChangeAddVoter;

@@ -25,8 +25,8 @@ public sealed class EtcdFileException : IOException
     /// <param name="inner">The exception that caused the failure.</param>
     public static EtcdFileException Damaged(string file, long offset, string what, Exception? inner = null)
     {
-        string rest = $"is damaged: {what}. Use the directory of another member, or a snapshot.";
-        return offset == 0 ? new EtcdFileException(file, rest, inner) : new EtcdFileException(file, offset, rest, inner);
+        string messageSuffix = $"is damaged: {what}. Use the directory of another member, or a snapshot.";
+        return offset == 0 ? new EtcdFileException(file, messageSuffix, inner) : new EtcdFileException(file, offset, messageSuffix, inner);
     }
 
     /// <summary>The file.</summary>

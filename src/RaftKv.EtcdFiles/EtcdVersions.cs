@@ -28,10 +28,10 @@ public static class EtcdVersions
     public static void RequireKnown(BoltFile database)
     {
         ArgumentNullException.ThrowIfNull(database);
-        if (Array.Find(ReadVersions(database), IsLater) is { } later)
+        if (Array.Find(ReadVersions(database), IsLater) is { } laterVersion)
         {
             throw new EtcdFileException(database.Path,
-                $"is from etcd {later}, but this release supports files up to {NewestKnown}; use a newer release of RaftKv.");
+                $"is from etcd {laterVersion}, but this release supports files up to {NewestKnown}; use a newer release of RaftKv.");
         }
     }
 

@@ -8,7 +8,7 @@ namespace RaftKv.EtcdFiles.Bolt;
 public sealed class KeyCursor
 {
     private readonly BoltFile _database;
-    private readonly BoltCursor _entries;
+    private readonly BoltCursor _entryCursor;
     private (int Start, int Length) _keyRange;
     private (int Start, int Length) _valueRange;
 
@@ -16,7 +16,7 @@ public sealed class KeyCursor
     public KeyCursor(BoltFile database)
     {
         ArgumentNullException.ThrowIfNull(database);
-        (_database, _entries) = (database, database.Read(EtcdDatabase.Keys));
+        (_database, _entryCursor) = (database, database.Read(EtcdDatabase.Keys));
     }
 
     /// <summary>The revision that wrote this version.</summary>
@@ -29,10 +29,10 @@ public sealed class KeyCursor
     public bool IsDeletion { get; private set; }
 
     /// <summary>The key. It is empty for an entry that only marks a skipped revision.</summary>
-    public ReadOnlySpan<byte> Key => _entries.Value.Slice(_keyRange.Start, _keyRange.Length);
+    public ReadOnlySpan<byte> Key => _entryCursor.Value.Slice(_keyRange.Start, _keyRange.Length);
 
     /// <summary>The value.</summary>
-    public ReadOnlySpan<byte> Value => _entries.Value.Slice(_valueRange.Start, _valueRange.Length);
+    public ReadOnlySpan<byte> Value => _entryCursor.Value.Slice(_valueRange.Start, _valueRange.Length);
 
     /// <summary>The revision in which the key was created.</summary>
     public long CreateRevision { get; private set; }
@@ -47,36 +47,36 @@ public sealed class KeyCursor
     /// <exception cref="EtcdFileException">The database is damaged.</exception>
     public bool MoveNext()
     {
-        if (!_entries.MoveNext())
+        if (!_entryCursor.MoveNext())
             return false;
-        if (!EtcdDatabase.TryReadPlace(_entries.Key, out long revision, out long subRevision, out bool isDeletion) || subRevision > int.MaxValue)
+        if (!EtcdDatabase.TryReadPlace(_entryCursor.Key, out long revision, out long subRevision, out bool isDeletion) || subRevision > int.MaxValue)
             throw DamagedError("has no valid revision");
         (Revision, Order, IsDeletion) = (revision, (int)subRevision, isDeletion);
         (_keyRange, _valueRange, CreateRevision, Version, Lease) = (default, default, 0, 0, 0);
-        ReadOnlySpan<byte> record = _entries.Value;
-        ProtoReader fields = new(record);
-        while (fields.MoveNext())
+        ReadOnlySpan<byte> record = _entryCursor.Value;
+        ProtoReader fieldReader = new(record);
+        while (fieldReader.MoveNext())
         {
-            switch (fields.Field)
+            switch (fieldReader.FieldNumber)
             {
                 case 1:
-                    _keyRange = RangeWithin(record, fields.Bytes);
+                    _keyRange = RangeWithin(record, fieldReader.Bytes);
                     break;
                 case 2:
-                    CreateRevision = (long)fields.Number;
+                    CreateRevision = (long)fieldReader.NumberValue;
                     break;
                 case 4:
-                    Version = (long)fields.Number;
+                    Version = (long)fieldReader.NumberValue;
                     break;
                 case 5:
-                    _valueRange = RangeWithin(record, fields.Bytes);
+                    _valueRange = RangeWithin(record, fieldReader.Bytes);
                     break;
                 case 6:
-                    Lease = (long)fields.Number;
+                    Lease = (long)fieldReader.NumberValue;
                     break;
             }
         }
-        if (fields.IsMalformed || (_keyRange.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
+        if (fieldReader.IsMalformed || (_keyRange.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
             throw DamagedError("is not a valid key-value record");
         return true;
     }
@@ -85,5 +85,5 @@ public sealed class KeyCursor
         record.Overlaps(part, out int start) ? (start, part.Length) : default;
 
     private EtcdFileException DamagedError(string problem) =>
-        EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entries.Key)} in its key bucket {problem}");
+        EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entryCursor.Key)} in its key bucket {problem}");
 }

@@ -14,7 +14,7 @@ public sealed class KeyWriter
     private readonly IBoltEntrySink _sink;
     private readonly byte[] _revisionKey = new byte[EtcdDatabase.RevisionKeyBytesMax];
     private byte[] _record = new byte[4096];
-    private int _length;
+    private int _recordLength;
 
     /// <summary>Creates a writer for versions that arrive in revision order.</summary>
     /// <param name="writer">The database writer, with the <c>key</c> bucket open.</param>
@@ -31,7 +31,8 @@ public sealed class KeyWriter
     /// <param name="createRevision">The revision in which the key was created.</param>
     /// <param name="version">The number of puts since the key was created.</param>
     /// <param name="lease">The lease that the key is attached to, or 0.</param>
-    public void Put((long Revision, int Order) place, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long version, long lease)
+    public void Put(
+        (long Revision, int Order) place, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long version, long lease)
     {
         BeginRecord(key.Length + value.Length);
         WriteBytesField(1, key);
@@ -55,33 +56,34 @@ public sealed class KeyWriter
 
     private void BeginRecord(int bytes)
     {
-        _length = 0;
+        _recordLength = 0;
         if (_record.Length < bytes + OverheadBytesMax)
             _record = new byte[Math.Max(2 * _record.Length, bytes + OverheadBytesMax)];
     }
 
     private void EndRecord((long Revision, int Order) position, bool isDeletion) =>
         _sink.Add(
-            _revisionKey.AsSpan(0, EtcdDatabase.WritePlace(_revisionKey, position.Revision, position.Order, isDeletion)), _record.AsSpan(0, _length));
+            _revisionKey.AsSpan(0, EtcdDatabase.WritePlace(_revisionKey, position.Revision, position.Order, isDeletion)),
+            _record.AsSpan(0, _recordLength));
 
     // As in proto3, empty and zero fields are omitted.
     private void WriteBytesField(int field, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
             return;
-        _record[_length++] = (byte)((field << 3) | 2);
+        _record[_recordLength++] = (byte)((field << 3) | 2);
         WriteVarint((ulong)bytes.Length);
-        bytes.CopyTo(_record.AsSpan(_length));
-        _length += bytes.Length;
+        bytes.CopyTo(_record.AsSpan(_recordLength));
+        _recordLength += bytes.Length;
     }
 
     private void WriteNumberField(int field, long number)
     {
         if (number == 0)
             return;
-        _record[_length++] = (byte)(field << 3);
+        _record[_recordLength++] = (byte)(field << 3);
         WriteVarint((ulong)number);
     }
 
-    private void WriteVarint(ulong number) => _length += Varints.Write(_record.AsSpan(_length), number);
+    private void WriteVarint(ulong number) => _recordLength += Varints.Write(_record.AsSpan(_recordLength), number);
 }

@@ -2,9 +2,9 @@ namespace RaftKv.EtcdFiles;
 
 /// <summary>Wraps a stream, and reports the number of bytes written.</summary>
 /// <param name="inner">The stream to write to. It is left open.</param>
-/// <param name="total">The expected total size.</param>
+/// <param name="totalBytes">The expected total size.</param>
 /// <param name="progress">Receives the number of bytes written and the total size. May be null.</param>
-internal sealed class ProgressStream(Stream inner, long total, Action<long, long>? progress) : Stream
+internal sealed class ProgressStream(Stream inner, long totalBytes, Action<long, long>? progress) : Stream
 {
     private long _bytesWritten;
 
@@ -14,7 +14,7 @@ internal sealed class ProgressStream(Stream inner, long total, Action<long, long
 
     public override bool CanWrite => true;
 
-    public override long Length => total;
+    public override long Length => totalBytes;
 
     public override long Position
     {
@@ -26,7 +26,7 @@ internal sealed class ProgressStream(Stream inner, long total, Action<long, long
     {
         inner.Write(buffer, offset, count);
         _bytesWritten += count;
-        progress?.Invoke(_bytesWritten, total);
+        progress?.Invoke(_bytesWritten, totalBytes);
     }
 
     public override void Flush() => inner.Flush();

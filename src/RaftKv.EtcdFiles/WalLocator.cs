@@ -14,31 +14,31 @@ internal static class WalLocator
     /// <exception cref="EtcdFileException">The log in <paramref name="walDirectory"/> may belong to an earlier database.</exception>
     public static string ChooseWalFolder(BoltFile database, string memberFolder, string? walDirectory)
     {
-        string defaultWal = Path.Combine(memberFolder, "wal");
-        if (string.IsNullOrEmpty(walDirectory) || Path.GetRelativePath(defaultWal, walDirectory) == ".")
-            return defaultWal;
+        string defaultWalPath = Path.Combine(memberFolder, "wal");
+        if (string.IsNullOrEmpty(walDirectory) || Path.GetRelativePath(defaultWalPath, walDirectory) == ".")
+            return defaultWalPath;
         ulong consistentIndex = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta), "consistent_index");
         // If the log in member/wal ends before the database does, etcd has continued in --wal-dir.
-        if (ReadLogIfExists(defaultWal) is not { } defaultLog || defaultLog.LastIndex < consistentIndex)
+        if (ReadLogIfExists(defaultWalPath) is not { } defaultLog || defaultLog.LastIndex < consistentIndex)
         {
             RequireSameRestore(memberFolder, walDirectory, consistentIndex);
             return walDirectory;
         }
         if (ReadLogIfExists(walDirectory) is not { } walDirLog || EndState(walDirLog) == EndState(defaultLog))
-            return defaultWal;
+            return defaultWalPath;
         throw new EtcdFileException(
             walDirectory,
-            $"holds an etcd log, but {defaultWal} holds another log that matches the database. If {memberFolder} was restored or copied since etcd "
-                + $"last ran, the log in {walDirectory} is outdated: remove the files *.wal in it. If etcd has instead run on this database with "
-                + $"that --wal-dir, move {defaultWal} away.");
+            $"holds an etcd log, but {defaultWalPath} holds another log that matches the database. "
+                + $"If {memberFolder} was restored or copied since etcd last ran, the log in {walDirectory} is outdated: "
+                + $"remove the files *.wal in it. If etcd has instead run on this database with that --wal-dir, move {defaultWalPath} away.");
     }
 
     // Checks that the log in --wal-dir belongs to this restore. A restore writes a snapshot with term 1 at the database's last index, and records it
     // in its log.
     private static void RequireSameRestore(string memberFolder, string walDirectory, ulong consistentIndex)
     {
-        string snapshot = Path.Combine(memberFolder, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{consistentIndex:x16}.snap"));
-        if (File.Exists(snapshot) && ReadLogIfExists(walDirectory) is { } log && log.LastIndex > consistentIndex
+        string snapshotPath = Path.Combine(memberFolder, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{consistentIndex:x16}.snap"));
+        if (File.Exists(snapshotPath) && ReadLogIfExists(walDirectory) is { } log && log.LastIndex > consistentIndex
             && !log.Snapshots.Contains((consistentIndex, 1UL)))
         {
             throw new EtcdFileException(

@@ -7,10 +7,10 @@ namespace RaftKv.Caching;
 internal sealed class BackplaneOutbox(Func<byte[], Task> put)
 {
     // With more unsent notifications than this, one empty notification replaces them all. It makes every replica reset its in-memory copies.
-    private const int UnsentMax = 10_000;
+    private const int UnsentMessagesMax = 10_000;
     private const int ConcurrentPutsMax = 64;
 
-    private readonly Dictionary<(string? Key, BackplaneMessageAction Action), BackplaneMessage> _unsent = [];
+    private readonly Dictionary<(string? Key, BackplaneMessageAction Action), BackplaneMessage> _unsentMessages = [];
     private bool _hasOverflowed;
 
     public async Task SendAsync(BackplaneMessage message)
@@ -21,13 +21,13 @@ internal sealed class BackplaneOutbox(Func<byte[], Task> put)
         }
         catch (Exception failure)
         {
-            lock (_unsent)
+            lock (_unsentMessages)
             {
                 // Fall back to a reset of all replicas. An invalid request, such as one with a huge cache key, would fail on every retry.
-                if (_unsent.Count >= UnsentMax || failure is InvalidRequestException)
+                if (_unsentMessages.Count >= UnsentMessagesMax || failure is InvalidRequestException)
                     _hasOverflowed = true;
-                else if (!(_unsent.GetValueOrDefault((message.CacheKey, message.Action))?.Timestamp > message.Timestamp))
-                    _unsent[(message.CacheKey, message.Action)] = message;
+                else if (!(_unsentMessages.GetValueOrDefault((message.CacheKey, message.Action))?.Timestamp > message.Timestamp))
+                    _unsentMessages[(message.CacheKey, message.Action)] = message;
             }
             throw;
         }
@@ -42,14 +42,14 @@ internal sealed class BackplaneOutbox(Func<byte[], Task> put)
 
     private BackplaneMessage[] TakeBatch(out bool hasOverflowed)
     {
-        lock (_unsent)
+        lock (_unsentMessages)
         {
             (hasOverflowed, _hasOverflowed) = (_hasOverflowed, false);
             if (hasOverflowed)
-                _unsent.Clear();
-            BackplaneMessage[] batch = [.. _unsent.Values.Take(ConcurrentPutsMax)];
+                _unsentMessages.Clear();
+            BackplaneMessage[] batch = [.. _unsentMessages.Values.Take(ConcurrentPutsMax)];
             foreach (BackplaneMessage message in batch)
-                _unsent.Remove((message.CacheKey, message.Action));
+                _unsentMessages.Remove((message.CacheKey, message.Action));
             return batch;
         }
     }
@@ -62,7 +62,7 @@ internal sealed class BackplaneOutbox(Func<byte[], Task> put)
         }
         catch
         {
-            lock (_unsent)
+            lock (_unsentMessages)
                 _hasOverflowed = true;
             throw;
         }

@@ -32,14 +32,14 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
 
     /// <summary>Sets the options with which a value is stored.</summary>
     /// <returns>False if the value must not be cached because of its size.</returns>
-    public bool TryApplyOptions<T>(FusionCacheEntryOptions entry, HybridCacheEntryOptions? options, T value)
+    public bool TryApplyOptions<T>(FusionCacheEntryOptions entryOptions, HybridCacheEntryOptions? options, T value)
     {
         if ((LifetimeOf(options) ?? LifetimeOf(_hybridOptions?.DefaultEntryOptions)) is { } lifetime)
-            (entry.Duration, entry.MemoryCacheDuration) = (lifetime, null);
-        bool isDisabled = FlagsOf(options).HasFlag(HybridCacheEntryFlags.DisableLocalCacheWrite);
-        bool fits = isDisabled || FitsSizeLimits(entry, value);
-        entry.SkipMemoryCacheWrite |= isDisabled || !fits;
-        return fits;
+            (entryOptions.Duration, entryOptions.MemoryCacheDuration) = (lifetime, null);
+        bool isLocalWriteDisabled = FlagsOf(options).HasFlag(HybridCacheEntryFlags.DisableLocalCacheWrite);
+        bool fitsSizeLimits = isLocalWriteDisabled || FitsSizeLimits(entryOptions, value);
+        entryOptions.SkipMemoryCacheWrite |= isLocalWriteDisabled || !fitsSizeLimits;
+        return fitsSizeLimits;
     }
 
     private static TimeSpan? LifetimeOf(HybridCacheEntryOptions? options) =>
@@ -48,15 +48,15 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
     [LoggerMessage(307, LogLevel.Warning, "HybridCache does not cache a value of type {Type}, because {Reason}")]
     private static partial void LogRefused(ILogger logger, Type type, string reason, Exception? cause);
 
-    private bool FitsSizeLimits<T>(FusionCacheEntryOptions entry, T value)
+    private bool FitsSizeLimits<T>(FusionCacheEntryOptions entryOptions, T value)
     {
         if (!hasSizeLimit && _hybridOptions is null)
             return true;
-        ArrayBufferWriter<byte> serialized = new();
+        ArrayBufferWriter<byte> serializedValue = new();
         try
         {
             if (value is not null)
-                SerializerOf<T>().Serialize(value, serialized);
+                SerializerOf<T>().Serialize(value, serializedValue);
         }
         catch (Exception failure)
         {
@@ -64,15 +64,15 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
             return !hasSizeLimit
                 || LogAndRefuse<T>("its size is needed for SizeLimit, but it cannot be serialized. Add a serializer for it", failure);
         }
-        entry.Size = serialized.WrittenCount;
-        return !(serialized.WrittenCount > _hybridOptions?.MaximumPayloadBytes) || LogAndRefuse<T>("it is larger than MaximumPayloadBytes");
+        entryOptions.Size = serializedValue.WrittenCount;
+        return !(serializedValue.WrittenCount > _hybridOptions?.MaximumPayloadBytes) || LogAndRefuse<T>("it is larger than MaximumPayloadBytes");
     }
 
     private IHybridCacheSerializer<T> SerializerOf<T>() =>
         (IHybridCacheSerializer<T>?)_serializers.GetOrAdd(typeof(T), _ => services.GetService<IHybridCacheSerializer<T>>()
             ?? services.GetServices<IHybridCacheSerializerFactory>().Reverse()
-                .Select(static factory => factory.TryCreateSerializer(out IHybridCacheSerializer<T>? created) ? created : null)
-                .FirstOrDefault(static created => created is not null))
+                .Select(static factory => factory.TryCreateSerializer(out IHybridCacheSerializer<T>? createdSerializer) ? createdSerializer : null)
+                .FirstOrDefault(static createdSerializer => createdSerializer is not null))
         ?? throw new InvalidOperationException($"No serializer is registered for {typeof(T)}.");
 
     private bool LogAndRefuse<T>(string reason, Exception? cause = null)

@@ -3,9 +3,9 @@ using Microsoft.Extensions.Caching.Memory;
 namespace RaftKv.Caching;
 
 /// <summary>Wraps a FusionCache's memory cache to list its keys, which neither FusionCache nor <see cref="IMemoryCache"/> can do.</summary>
-/// <param name="memory">The memory cache. It may be shared with other code, and is not disposed.</param>
+/// <param name="innerCache">The memory cache. It may be shared with other code, and is not disposed.</param>
 /// <param name="isolatesKeys">Whether to keep the entries apart from those of other code that uses the same keys.</param>
-internal sealed class KeyTrackingMemoryCache(IMemoryCache memory, bool isolatesKeys) : IMemoryCache
+internal sealed class KeyTrackingMemoryCache(IMemoryCache innerCache, bool isolatesKeys) : IMemoryCache
 {
     // Counts the entries of each key. Eviction callbacks run late, so the key may have a new entry by then.
     private readonly Dictionary<object, int> _entryCounts = [];
@@ -19,12 +19,12 @@ internal sealed class KeyTrackingMemoryCache(IMemoryCache memory, bool isolatesK
     public ICacheEntry CreateEntry(object key)
     {
         AdjustCount(key, 1);
-        return memory.CreateEntry(StoredKey(key)).RegisterPostEvictionCallback((_, _, _, _) => AdjustCount(key, -1));
+        return innerCache.CreateEntry(StoredKey(key)).RegisterPostEvictionCallback((_, _, _, _) => AdjustCount(key, -1));
     }
 
-    public bool TryGetValue(object key, out object? value) => memory.TryGetValue(StoredKey(key), out value);
+    public bool TryGetValue(object key, out object? value) => innerCache.TryGetValue(StoredKey(key), out value);
 
-    public void Remove(object key) => memory.Remove(StoredKey(key));
+    public void Remove(object key) => innerCache.Remove(StoredKey(key));
 
     public void Dispose()
     {

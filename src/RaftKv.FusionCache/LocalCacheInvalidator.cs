@@ -8,7 +8,7 @@ namespace RaftKv.Caching;
 /// FusionCache's own <c>Clear</c> cannot do this. It only records a time, and each later read of an older entry then removes that entry from the
 /// distributed cache and from all replicas. So this class simulates the notifications that may have been missed.
 /// </remarks>
-internal sealed class LocalCacheInvalidator(IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache entries)
+internal sealed class LocalCacheInvalidator(IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache memoryCache)
 {
     private const string SenderId = "RaftKv";
 
@@ -18,7 +18,7 @@ internal sealed class LocalCacheInvalidator(IFusionCache cache, FusionCacheOptio
     {
         // Expire each entry, which keeps it as a fail-safe value. With a distributed cache, which has that value, remove the entry instead. A removal
         // works with the earliest timestamp, so it does not cancel the writes that FusionCache's auto-recovery has yet to retry.
-        foreach (string key in entries.ListKeys())
+        foreach (string key in memoryCache.ListKeys())
         {
             await receive(cache.HasDistributedCache
                 ? BackplaneMessage.CreateForEntryRemove(SenderId, key, timestamp: 1)

@@ -46,14 +46,14 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntryInitializer t
     {
         cancellationToken.ThrowIfCancellationRequested();
         FactoryCallCoalescer.WaitingCall call = new(policy.FlagsOf(options));
-        bool mayCreate = !call.Flags.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData);
+        bool mayRunFactory = !call.Flags.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData);
         if (!policy.AcceptsKey<T>(key))
-            return mayCreate ? await factory(state, cancellationToken).ConfigureAwait(false) : default!;
+            return mayRunFactory ? await factory(state, cancellationToken).ConfigureAwait(false) : default!;
         if (!call.Flags.HasFlag(HybridCacheEntryFlags.DisableLocalCacheRead))
         {
             try
             {
-                return mayCreate
+                return mayRunFactory
                     ? await _coalescer.WaitAsync(key, call, cache.GetOrSetAsync<T>(key, CreateAsync, default, null, tags, cancellationToken))
                         .ConfigureAwait(false)
                     : (await PeekAsync<T>(key, cancellationToken).ConfigureAwait(false))!;
@@ -63,32 +63,33 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntryInitializer t
                 // The entry has another type, which counts as a miss.
             }
         }
-        if (!mayCreate)
+        if (!mayRunFactory)
             return default!;
-        ValueTask<T> created = cache.GetOrSetAsync<T>(key, CreateAsync, static entry => entry.SkipMemoryCacheRead = true, tags, cancellationToken);
-        return await _coalescer.WaitAsync(key, call, created).ConfigureAwait(false);
+        ValueTask<T> getOrSetTask = cache.GetOrSetAsync<T>(
+            key, CreateAsync, static entry => entry.SkipMemoryCacheRead = true, tags, cancellationToken);
+        return await _coalescer.WaitAsync(key, call, getOrSetTask).ConfigureAwait(false);
 
         async Task<T> CreateAsync(FusionCacheFactoryExecutionContext<T> context, CancellationToken token)
         {
             call.HasRunFactory = true;
-            if (call.SharedOutcome is Task<T> shared)
+            if (call.SharedOutcome is Task<T> sharedOutcome)
             {
                 // FusionCache would log the same exception for each caller. It needs to see the exception only to fall back to a stale value.
-                if (shared.IsFaulted && !context.HasStaleValue)
+                if (sharedOutcome.IsFaulted && !context.HasStaleValue)
                 {
-                    (call.SharedFailure, context.Options.SkipMemoryCacheWrite) = (shared, true);
+                    (call.SharedFailure, context.Options.SkipMemoryCacheWrite) = (sharedOutcome, true);
                     return default!;
                 }
                 // Do not cache the other call's result. If that call cached it, the entry has been invalidated since, and must not come back.
-                context.Options.SkipMemoryCacheWrite = shared.IsCompletedSuccessfully;
-                return await shared.ConfigureAwait(false);
+                context.Options.SkipMemoryCacheWrite = sharedOutcome.IsCompletedSuccessfully;
+                return await sharedOutcome.ConfigureAwait(false);
             }
-            Task<T> outcome = RunFactoryAsync(token);
-            await ((Task)outcome).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Task<T> factoryTask = RunFactoryAsync(token);
+            await ((Task)factoryTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             // Do not share the outcome of a canceled call, because that would fail the other callers.
             if (!token.IsCancellationRequested)
-                _coalescer.ShareOutcome(key, call.Flags, outcome);
-            T value = await outcome.ConfigureAwait(false);
+                _coalescer.ShareOutcome(key, call.Flags, factoryTask);
+            T value = await factoryTask.ConfigureAwait(false);
             policy.TryApplyOptions(context.Options, options, value);
             return value;
         }
@@ -102,11 +103,11 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntryInitializer t
     {
         if (!policy.AcceptsKey<T>(key))
             return;
-        bool fits = true;
+        bool fitsInCache = true;
         await cache.SetAsync(
-            key, value, entry => fits = policy.TryApplyOptions(entry, options, value), tags, CancellationToken.None).ConfigureAwait(false);
-        Task invalidation = cache.RemoveAsync(key, fits ? OtherReplicasOptions : AllReplicasOptions, CancellationToken.None).AsTask();
-        await WaitAsync(invalidation, cancellationToken).ConfigureAwait(false);
+            key, value, entry => fitsInCache = policy.TryApplyOptions(entry, options, value), tags, CancellationToken.None).ConfigureAwait(false);
+        Task invalidationTask = cache.RemoveAsync(key, fitsInCache ? OtherReplicasOptions : AllReplicasOptions, CancellationToken.None).AsTask();
+        await WaitAsync(invalidationTask, cancellationToken).ConfigureAwait(false);
     }
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>
@@ -125,7 +126,7 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntryInitializer t
     public void Dispose() => cache.Dispose();
 
     // The caller has usually changed its data already, so an aborted request cancels only the wait and never the invalidation.
-    private static ValueTask WaitAsync(Task invalidation, CancellationToken token) => new(invalidation.WaitAsync(token));
+    private static ValueTask WaitAsync(Task invalidationTask, CancellationToken token) => new(invalidationTask.WaitAsync(token));
 
     // Avoids GetOrDefault unless stale values are allowed. For an entry with a removed tag, it notifies all replicas and waits for the store.
     private ValueTask<T?> PeekAsync<T>(string key, CancellationToken token) => cache.DefaultEntryOptions.AllowStaleOnReadOnly

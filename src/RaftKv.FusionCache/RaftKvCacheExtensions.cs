@@ -31,7 +31,7 @@ public static class RaftKvCacheExtensions
         this RaftKvBuilder builder, Action<FusionCacheOptions>? configure = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        AttachBackplane attach = AddBackplane(builder.Services, builder.Key, prefix);
+        AttachBackplane attachBackplane = AddBackplane(builder.Services, builder.Key, prefix);
         builder.Services.AddSingleton<HybridCache>(provider =>
         {
             FusionCacheOptions options = LocalHybridCache.CreateOptions(configure);
@@ -40,7 +40,7 @@ public static class RaftKvCacheExtensions
             KeyTrackingMemoryCache entries = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
             FusionCache cache = new(options, entries, provider.GetService<ILogger<FusionCache>>());
-            attach(provider, cache, options, entries);
+            attachBackplane(provider, cache, options, entries);
             return new LocalHybridCache(
                 cache, new TagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
         });
@@ -60,7 +60,7 @@ public static class RaftKvCacheExtensions
     public static IFusionCacheBuilder WithRaftKvBackplane(this IFusionCacheBuilder builder, string? storeKey = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        AttachBackplane attach = AddBackplane(builder.Services, storeKey, prefix);
+        AttachBackplane attachBackplane = AddBackplane(builder.Services, storeKey, prefix);
         (FusionCacheOptions? options, KeyTrackingMemoryCache? entries) = (null, null);
         // This action runs when the cache is built, so it also sees a memory cache that is chosen after this call.
         builder.SetupOptionsAction += built =>
@@ -68,11 +68,11 @@ public static class RaftKvCacheExtensions
             Func<IServiceProvider, IMemoryCache?> cacheFactory = GetMemoryCacheFactory(builder);
             (options, builder.UseRegisteredMemoryCache) = (built, false);
             builder.MemoryCacheFactory = provider =>
-                (cacheFactory(provider) ?? (builder.ThrowIfMissingMemoryCache ? null : CreateMemoryCache())) is { } memory
-                    ? entries = new KeyTrackingMemoryCache(memory, isolatesKeys: false)
+                (cacheFactory(provider) ?? (builder.ThrowIfMissingMemoryCache ? null : CreateMemoryCache())) is { } memoryCache
+                    ? entries = new KeyTrackingMemoryCache(memoryCache, isolatesKeys: false)
                     : null!;
         };
-        return builder.WithPostSetup((provider, cache) => attach(provider, cache, options!, entries
+        return builder.WithPostSetup((provider, cache) => attachBackplane(provider, cache, options!, entries
             ?? throw new InvalidOperationException(
                 $"The backplane of the cache '{cache.CacheName}' cannot be set up, because SetupOptionsAction was replaced after "
                 + "WithRaftKvBackplane. Call WithRaftKvBackplane last.")));

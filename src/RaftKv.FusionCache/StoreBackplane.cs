@@ -23,12 +23,12 @@ internal sealed partial class StoreBackplane(
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReconnectDelay = TimeSpan.FromMilliseconds(250);
 
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _stoppingSource = new();
 
     // True if the watch had a starting point before the application could use the cache.
     private readonly TaskCompletionSource<bool> _connectedInTime = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<BackplaneSubscriptionOptions> _subscription = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile KeyValue? _lastReceived;
+    private volatile KeyValue? _lastReceivedPair;
     private BackplaneOutbox _outbox = null!;
 
     // The revision up to which all notifications were received, or null before the first connection.
@@ -53,9 +53,9 @@ internal sealed partial class StoreBackplane(
         return default;
     }
 
-    public void Unsubscribe() => _stopping.Cancel();
+    public void Unsubscribe() => _stoppingSource.Cancel();
 
-    public ValueTask UnsubscribeAsync() => new(_stopping.CancelAsync());
+    public ValueTask UnsubscribeAsync() => new(_stoppingSource.CancelAsync());
 
     public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
         PublishAsync(message, options, token).AsTask().GetAwaiter().GetResult();
@@ -98,11 +98,12 @@ internal sealed partial class StoreBackplane(
         BackplaneSubscriptionOptions subscription = await _subscription.Task.ConfigureAwait(false);
         byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);
         string? lastLoggedError = null;
-        while (!_stopping.IsCancellationRequested)
+        while (!_stoppingSource.IsCancellationRequested)
         {
             try
             {
-                RangeResult initialRead = await store.RangeAsync(KeyRange.Single(key), cancellationToken: _stopping.Token).ConfigureAwait(false);
+                RangeResult initialRead = await store.RangeAsync(
+                    KeyRange.Single(key), cancellationToken: _stoppingSource.Token).ConfigureAwait(false);
                 bool isReconnection = !_connectedInTime.TrySetResult(true);
                 long startRevision = await ChooseStartRevisionAsync(initialRead, isReconnection, subscription).ConfigureAwait(false);
                 lastLoggedError = null;
@@ -112,12 +113,12 @@ internal sealed partial class StoreBackplane(
             catch (Exception failure)
             {
                 // An embedded store closes before the services are disposed.
-                if (_stopping.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
+                if (_stoppingSource.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
                     return;
                 if (failure.Message != lastLoggedError)
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);
             }
-            await Task.Delay(ReconnectDelay, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(ReconnectDelay, time, _stoppingSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -125,26 +126,26 @@ internal sealed partial class StoreBackplane(
     // history is compacted, belongs to another cluster, or cannot be watched.
     private async Task<long> ChooseStartRevisionAsync(RangeResult initialRead, bool isReconnection, BackplaneSubscriptionOptions subscription)
     {
-        KeyValue? stored = initialRead.Items.SingleOrDefault();
-        bool hasMissed = _receivedRevision is null ? isReconnection : !AreSame(stored, _lastReceived);
-        if (hasMissed && stored?.ModRevision > _receivedRevision && _lastResumeRevision != _receivedRevision)
+        KeyValue? storedPair = initialRead.Items.SingleOrDefault();
+        bool hasMissedMessages = _receivedRevision is null ? isReconnection : !AreSame(storedPair, _lastReceivedPair);
+        if (hasMissedMessages && storedPair?.ModRevision > _receivedRevision && _lastResumeRevision != _receivedRevision)
             return (_lastResumeRevision = _receivedRevision).Value;
         // A new cluster's first election often delays the first connection. Do not log the reset in that case, unless a notification is stored.
-        if (hasMissed)
-            await ResetAsync(subscription, shouldLog: _receivedRevision is not null || stored is not null).ConfigureAwait(false);
-        (_lastReceived, _receivedRevision) = (stored, initialRead.Revision);
+        if (hasMissedMessages)
+            await ResetAsync(subscription, shouldLog: _receivedRevision is not null || storedPair is not null).ConfigureAwait(false);
+        (_lastReceivedPair, _receivedRevision) = (storedPair, initialRead.Revision);
         return initialRead.Revision;
     }
 
     // Returns or throws when the watch can no longer be trusted.
     private async Task RunWatchAsync(byte[] key, long revision, BackplaneSubscriptionOptions subscription)
     {
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
-        Task[] tasks = [DetectStuckWatchAsync(key, linked.Token), ReceiveAsync(key, revision, subscription, linked.Token)];
-        Task first = await Task.WhenAny(tasks).ConfigureAwait(false);
-        await linked.CancelAsync().ConfigureAwait(false);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(_stoppingSource.Token);
+        Task[] tasks = [DetectStuckWatchAsync(key, linkedSource.Token), ReceiveAsync(key, revision, subscription, linkedSource.Token)];
+        Task completedTask = await Task.WhenAny(tasks).ConfigureAwait(false);
+        await linkedSource.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await first.ConfigureAwait(false);
+        await completedTask.ConfigureAwait(false);
     }
 
     private async Task ReceiveAsync(byte[] key, long revision, BackplaneSubscriptionOptions subscription, CancellationToken token)
@@ -155,7 +156,7 @@ internal sealed partial class StoreBackplane(
             foreach (WatchEvent change in batch.Events)
             {
                 // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
-                if (AreSame(change.Previous, _lastReceived) && ParseMessage(change.Current) is { } message)
+                if (AreSame(change.Previous, _lastReceivedPair) && ParseMessage(change.Current) is { } message)
                 {
                     await tags.EnsureForKeyAsync(message.CacheKey!).ConfigureAwait(false);
                     // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
@@ -168,7 +169,7 @@ internal sealed partial class StoreBackplane(
                 {
                     await ResetAsync(subscription).ConfigureAwait(false);
                 }
-                (_lastReceived, _receivedRevision) = (change.Current, change.Revision);
+                (_lastReceivedPair, _receivedRevision) = (change.Current, change.Revision);
             }
         }
     }
@@ -181,10 +182,10 @@ internal sealed partial class StoreBackplane(
         for (long expectedRevision = 0; await timer.WaitForNextTickAsync(token).ConfigureAwait(false);)
         {
             await _outbox.ResendAsync().ConfigureAwait(false);
-            KeyValue? received = _lastReceived;
-            KeyValue? stored = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
-            (long receivedRevision, long storedRevision) = (received?.ModRevision ?? 0, stored?.ModRevision ?? 0);
-            if (receivedRevision < expectedRevision || (storedRevision <= receivedRevision && !AreSame(stored, received)))
+            KeyValue? receivedPair = _lastReceivedPair;
+            KeyValue? storedPair = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
+            (long receivedRevision, long storedRevision) = (receivedPair?.ModRevision ?? 0, storedPair?.ModRevision ?? 0);
+            if (receivedRevision < expectedRevision || (storedRevision <= receivedRevision && !AreSame(storedPair, receivedPair)))
                 return;
             expectedRevision = storedRevision;
         }
@@ -192,7 +193,7 @@ internal sealed partial class StoreBackplane(
 
     private async Task ResetAsync(BackplaneSubscriptionOptions subscription, bool shouldLog = true)
     {
-        await invalidator.InvalidateAllAsync(subscription.IncomingMessageHandlerAsync!, _stopping.Token).ConfigureAwait(false);
+        await invalidator.InvalidateAllAsync(subscription.IncomingMessageHandlerAsync!, _stoppingSource.Token).ConfigureAwait(false);
         if (shouldLog)
             LogReset(logger, cache.CacheName);
     }

@@ -72,8 +72,8 @@ public static class HostingExtensions
         string name = key ?? Options.DefaultName;
         OptionsBuilder<RaftKvOptions> options = services.AddOptions<RaftKvOptions>(name);
         RaftKvBuilder builder = new(services, key);
-        bool isAdded = services.Any(service => service.ServiceType == typeof(KeyValueStore) && service.ServiceKey as string == key);
-        if (!isAdded)
+        bool isAlreadyRegistered = services.Any(service => service.ServiceType == typeof(KeyValueStore) && service.ServiceKey as string == key);
+        if (!isAlreadyRegistered)
         {
             options.Configure<IServiceProvider>((target, provider) => BindOptions(target, provider, key))
                 .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
@@ -106,15 +106,16 @@ public static class HostingExtensions
     {
         RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name);
         ILoggerFactory? loggerFactory = provider.GetService<ILoggerFactory>();
-        StoreOptionsConverter setup = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
-        DataDirectoryReservation? slot = DataDirectoryReservation.CandidateCount(options) is > 1 and var count
-            ? DataDirectoryReservation.Reserve(setup.CreateOptions(null).DataDirectory!, count)
+        StoreOptionsConverter converter = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
+        DataDirectoryReservation? reservation = DataDirectoryReservation.CandidateCount(options) is > 1 and var count
+            ? DataDirectoryReservation.Reserve(converter.CreateOptions(null).DataDirectory!, count)
             : null;
-        options.DataDirectory ??= slot?.Path;
-        KeyValueStore store = KeyValueStore.Prepare(setup.CreateOptions(loggerFactory), opensOnDemand: true);
+        options.DataDirectory ??= reservation?.Path;
+        KeyValueStore store = KeyValueStore.Prepare(converter.CreateOptions(loggerFactory), opensOnDemand: true);
         store.Operations.JobAndQueueHandler = new JobAndQueueOperations(store, provider.GetService<TimeProvider>() ?? TimeProvider.System).ServeAsync;
-        if (slot is not null)
-            _ = store.Completion.ContinueWith(_ => slot.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        if (reservation is not null)
+            _ = store.Completion.ContinueWith(
+                _ => reservation.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         return store;
     }
 }

@@ -73,16 +73,17 @@ public static class IntegrationExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        StoreConfigurationProvider settings = new();
-        configuration.Add(settings);
-        SettingsCatchUpTracker progress = new(builder.Key, prefix);
-        builder.Services.AddSingleton(progress);
+        StoreConfigurationProvider configurationProvider = new();
+        configuration.Add(configurationProvider);
+        SettingsCatchUpTracker catchUpTracker = new(builder.Key, prefix);
+        builder.Services.AddSingleton(catchUpTracker);
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             ILogger logger = provider.GetRequiredService<ILogger<KeyValueStore>>();
-            ValidatingSettingsPublisher filter = new(settings, new OptionsBindingTester(builder.Services, provider), logger);
-            CancellationToken started = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted ?? new CancellationToken(canceled: true);
-            return new LiveSettingsWatcher(builder.GetStoreOrClient(provider), prefix, filter, progress, logger, started);
+            ValidatingSettingsPublisher publisher = new(configurationProvider, new OptionsBindingTester(builder.Services, provider), logger);
+            CancellationToken applicationStarted = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted
+                ?? new CancellationToken(canceled: true);
+            return new LiveSettingsWatcher(builder.GetStoreOrClient(provider), prefix, publisher, catchUpTracker, logger, applicationStarted);
         });
         return builder;
     }

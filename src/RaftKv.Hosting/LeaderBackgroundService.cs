@@ -77,7 +77,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                     await RunLeadershipAsync(leadership).ConfigureAwait(false);
                 }
             }
-            catch (Exception failure) when (ObjectFaultRegistry.Find(failure) is { } faultPersists)
+            catch (Exception failure) when (ObjectFaultRegistry.FindFaultCheck(failure) is { } faultPersists)
             {
                 // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);

@@ -43,7 +43,7 @@ public static class ClusterRecovery
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
         return StorageExceptionTranslator.Run(() => ForceNewCluster(
-            OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectory(dataDirectory), owns: true, null, newClusterId, machineApplied));
+            OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectoryError(dataDirectory), owns: true, null, newClusterId, machineApplied));
     }
 
     /// <summary>Forces a new cluster in a directory object. The caller still owns the object.</summary>
@@ -65,9 +65,9 @@ public static class ClusterRecovery
     {
         ArgumentNullException.ThrowIfNull(options);
         if (NodeOptionsValidator.DirectoryOptionErrors(options).FirstOrDefault() is { } error)
-            throw InvalidOptions(error);
+            throw InvalidOptionsError(error);
         return StorageExceptionTranslator.Run(() => ForceNewCluster(
-            options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectory(options.DataDirectory!),
+            options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectoryError(options.DataDirectory!),
             owns: options.Storage is null, options, newClusterId, machineApplied));
     }
 
@@ -84,13 +84,13 @@ public static class ClusterRecovery
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
         return StorageExceptionTranslator.Run(() =>
         {
-            using IStorageDirectory root = OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectory(dataDirectory);
+            using IStorageDirectory root = OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectoryError(dataDirectory);
             NodeIdentity? identity = IdentityFile.Read(root);
             if (identity?.ExternalLogLocation?.StoreIdentity is not null)
                 return null;
             string? path = identity?.ExternalLogLocation is null ? null : logDirectory ?? LogDirectory.RecordedPath(root, identity);
-            using LogDirectory found = LogDirectory.Open(root, identity, path);
-            return found.Files.Path;
+            using LogDirectory openedDirectory = LogDirectory.Open(root, identity, path);
+            return openedDirectory.LogFolder.Path;
         });
     }
 
@@ -135,18 +135,18 @@ public static class ClusterRecovery
         NodeOptionsValidator.ThrowIfInvalid(options);
         ArgumentNullException.ThrowIfNull(groups);
         if (groups.Count == 0)
-            throw InvalidOptions("At least one group is required to bootstrap a cluster from existing state.");
+            throw InvalidOptionsError("At least one group is required to bootstrap a cluster from existing state.");
         if (groups.CountBy(group => group.Group).FirstOrDefault(count => count.Value > 1) is { Value: > 1 } duplicate)
-            throw InvalidOptions($"Group {duplicate.Key} is listed {duplicate.Value} times.");
+            throw InvalidOptionsError($"Group {duplicate.Key} is listed {duplicate.Value} times.");
 
         // Ignore Peers: with discovery, the state is restored on one replica only, and the other replicas join it.
         options = options.WithoutPeers();
         if (options.WaitsToJoin)
-            throw InvalidOptions("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
+            throw InvalidOptionsError("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
         StorageExceptionTranslator.Run(() =>
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
-            using DataDirectory directory = DataDirectory.Acquire(root, owns: options.Storage is null);
+            using DataDirectory directory = DataDirectory.Acquire(root, ownsRoot: options.Storage is null);
             DataDirectorySeeder.Create(directory, options, groups);
             return directory;
         });
@@ -161,8 +161,8 @@ public static class ClusterRecovery
     {
         using DataDirectory directory = DataDirectory.Acquire(root, owns);
         if (!NodeOptionsValidator.IsValidClusterId(newClusterId))
-            throw InvalidOptions("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
-        NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectory(root.Path);
+            throw InvalidOptionsError("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
+        NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectoryError(root.Path);
         directory.OpenLogLocation(options ?? new RaftNodeOptions { LogDirectory = LogDirectory.RecordedPath(root, latestIdentity) });
         if (IdentityFile.ReadPending(root) is not null && latestIdentity.ClusterId == newClusterId)
         {
@@ -171,25 +171,25 @@ public static class ClusterRecovery
             return CreateResult(oldClusterId, latestIdentity, []);
         }
         ForceNewClusterOperation.ResumeIfInterrupted(directory);
-        NodeIdentity current = IdentityFile.Read(root)!;
-        if (current.ClusterId == newClusterId)
-            throw InvalidOptions($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
+        NodeIdentity currentIdentity = IdentityFile.Read(root)!;
+        if (currentIdentity.ClusterId == newClusterId)
+            throw InvalidOptionsError($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
         using WriteAheadLog log = directory.OpenCurrentLog();
         List<ForceNewClusterOperation.GroupInspection> groups =
-            [.. ForceNewClusterOperation.InspectGroups(log, current.NodeId, CreateAppliedReader(directory, machineApplied))];
-        if (groups.TrueForAll(found => found.SkipReason is not null))
+            [.. ForceNewClusterOperation.InspectGroups(log, currentIdentity.NodeId, CreateAppliedPositionReader(directory, machineApplied))];
+        if (groups.TrueForAll(inspection => inspection.SkipReason is not null))
         {
             string reason = groups.Count == 0 ? "has never run" : groups[0].SkipReason!;
             throw new RaftKvException(
-                $"Member {current.NodeId} in {root.Path} cannot form a new cluster alone: it {reason}.", WriteOutcome.NotApplied)
+                $"Member {currentIdentity.NodeId} in {root.Path} cannot form a new cluster alone: it {reason}.", WriteOutcome.NotApplied)
             { Error = RaftKvError.WrongDirectory };
         }
-        NodeIdentity newIdentity = current with { ClusterId = newClusterId };
+        NodeIdentity newIdentity = currentIdentity with { ClusterId = newClusterId };
         ForceNewClusterOperation.Begin(root, log, newIdentity, groups);
-        return CreateResult(current.ClusterId, newIdentity, groups);
+        return CreateResult(currentIdentity.ClusterId, newIdentity, groups);
     }
 
-    private static Func<GroupId, LogPosition>? CreateAppliedReader(
+    private static Func<GroupId, LogPosition>? CreateAppliedPositionReader(
         DataDirectory directory, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied) => machineApplied is null
         ? null
         : group =>
@@ -204,14 +204,14 @@ public static class ClusterRecovery
         OldClusterId = oldClusterId,
         NewClusterId = newIdentity.ClusterId,
         NodeId = newIdentity.NodeId,
-        Groups = [.. groups.Where(found => found.SkipReason is null)
-            .Select(found => new ForcedGroup(found.Group, found.Restored.Last, found.Restored.HardState.Commit))],
-        GroupsLeft = [.. groups.Where(found => found.SkipReason is not null).Select(found => found.Group)],
+        Groups = [.. groups.Where(inspection => inspection.SkipReason is null)
+            .Select(inspection => new ForcedGroup(inspection.Group, inspection.RestoredState.Last, inspection.RestoredState.HardState.Commit))],
+        GroupsLeft = [.. groups.Where(inspection => inspection.SkipReason is not null).Select(inspection => inspection.Group)],
     };
 
-    private static RaftKvException NotMemberDirectory(string path) =>
+    private static RaftKvException NotMemberDirectoryError(string path) =>
         new($"The directory {path} is not a member's data directory.", WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 
-    private static RaftKvException InvalidOptions(string message) =>
+    private static RaftKvException InvalidOptionsError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

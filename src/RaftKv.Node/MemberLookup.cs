@@ -25,13 +25,13 @@ public static class MemberLookup
         CancellationToken cancellationToken = default)
     {
         // The transport's options require a listener, although a lookup accepts no connections.
-        using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
+        using Socket placeholderListener = new(SocketType.Stream, ProtocolType.Tcp);
         TcpTransportOptions options = new()
         {
             Self = new NodeId(long.MaxValue),
             ClusterId = clusterId,
             Peers = new Dictionary<NodeId, EndPoint>(),
-            Listener = unused,
+            Listener = placeholderListener,
             Certificates = certificates,
             Seed = 0,
         };

@@ -17,28 +17,28 @@ namespace RaftKv.Node;
 public sealed class NodeHost : IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
-    private readonly HostRuntime _parts;
+    private readonly HostRuntime _runtime;
     private readonly Lock _lock = new();
 
     // Null while a group is being opened.
     private readonly Dictionary<GroupId, RaftNode?> _groups = [];
-    private readonly TaskCompletionSource<RaftKvException?> _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<RaftKvException?> _stopCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // Operations that open or forget groups. They use the directory, so the host stays open until they finish.
-    private readonly HashSet<Task> _inFlight = [];
+    private readonly HashSet<Task> _inFlightTasks = [];
     private Task? _disposeTask;
 
-    private NodeHost(RaftNodeOptions options, HostRuntime parts)
+    private NodeHost(RaftNodeOptions options, HostRuntime runtime)
     {
         _options = options;
-        _parts = parts;
+        _runtime = runtime;
     }
 
     /// <summary>The host's ID, which is also its member ID in each group.</summary>
     public NodeId NodeId => _options.NodeId;
 
     /// <summary>The address that the host listens on, or null if it opened no socket.</summary>
-    public IPEndPoint? ListenEndPoint => _parts.ListenEndPoint;
+    public IPEndPoint? ListenEndPoint => _runtime.ListenEndPoint;
 
     /// <summary>The groups that are running on this host, in no particular order.</summary>
     public IReadOnlyList<RaftNode> Groups
@@ -61,13 +61,13 @@ public sealed class NodeHost : IAsyncDisposable
             lock (_lock)
             {
                 RequireOpen();
-                return WalGroupIdMapper.ListStoredGroups(_parts.Log);
+                return WalGroupIdMapper.ListStoredGroups(_runtime.Log);
             }
         }
     }
 
     /// <summary>Completes when the host has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
-    public Task<RaftKvException?> Stopped => _stopped.Task;
+    public Task<RaftKvException?> Stopped => _stopCompletion.Task;
 
     /// <summary>Opens a host. No group runs until you start it.</summary>
     /// <param name="options">
@@ -81,12 +81,12 @@ public sealed class NodeHost : IAsyncDisposable
         if (options.UsesDiscovery)
             throw InvalidOptions("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
         cancellationToken.ThrowIfCancellationRequested();
-        HostRuntime parts = await DedicatedThread.RunAsync(
+        HostRuntime runtime = await DedicatedThread.RunAsync(
             "RaftKv opening", () => StorageExceptionTranslator.Run(() => HostRuntime.Open(options))).InPlace();
-        parts.EnableSharedLogCompaction();
-        parts.Start();
-        NodeHost host = new(options, parts);
-        _ = parts.WorkThreads.RunAsync(host.CloseWhenFaultedAsync);
+        runtime.EnableSharedLogCompaction();
+        runtime.Start();
+        NodeHost host = new(options, runtime);
+        _ = runtime.WorkThreads.RunAsync(host.CloseWhenFaultedAsync);
         return host;
     }
 
@@ -109,7 +109,7 @@ public sealed class NodeHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(machine);
         return OpenGroupAsync(
-            group, members, machine is InMemoryStateMachine ? _parts.MachineFactory(group, _ => machine) : _ => machine, cancellationToken);
+            group, members, machine is InMemoryStateMachine ? _runtime.MachineFactory(group, _ => machine) : _ => machine, cancellationToken);
     }
 
     /// <summary>Starts a group with a state machine that keeps its files in the host's directory.</summary>
@@ -130,7 +130,7 @@ public sealed class NodeHost : IAsyncDisposable
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(openMachine);
-        return OpenGroupAsync(group, members, _parts.MachineFactory(group, openMachine), cancellationToken);
+        return OpenGroupAsync(group, members, _runtime.MachineFactory(group, openMachine), cancellationToken);
     }
 
     /// <summary>
@@ -144,14 +144,14 @@ public sealed class NodeHost : IAsyncDisposable
     {
         InitialConfigurationFactory.RequireValidGroupId(group);
         ReserveGroupId(group, "is running on this host; stop it before you call ForgetGroupAsync");
-        bool Forget() => StorageExceptionTranslator.Run(() =>
+        bool ForgetGroup() => StorageExceptionTranslator.Run(() =>
         {
-            _parts.DeleteGroup(group);
+            _runtime.DeleteGroup(group);
             return true;
         });
         try
         {
-            await TrackAsync(Forget, cancellationToken).InPlace();
+            await TrackAsync(ForgetGroup, cancellationToken).InPlace();
         }
         finally
         {
@@ -164,7 +164,7 @@ public sealed class NodeHost : IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         lock (_lock)
-            _disposeTask ??= _parts.WorkThreads.RunAsync(() => CloseAsync(null));
+            _disposeTask ??= _runtime.WorkThreads.RunAsync(() => CloseAsync(null));
         return new ValueTask(_disposeTask);
     }
 
@@ -174,14 +174,14 @@ public sealed class NodeHost : IAsyncDisposable
         NodeId[] initialMembers = InitialConfigurationFactory.ResolveMembers(group, members, _options);
         ReserveGroupId(group, "is already running on this host");
         GroupRuntime Open() =>
-            StorageExceptionTranslator.Run(() => new GroupRuntime(group, initialMembers, _options, _parts, openMachine, ownsHost: false))
+            StorageExceptionTranslator.Run(() => new GroupRuntime(group, initialMembers, _options, _runtime, openMachine, ownsHost: false))
                 .RequireSupportedFormat();
         try
         {
-            GroupRuntime parts = await TrackAsync(Open, cancellationToken).InPlace();
-            RaftNode node = new(_options, parts);
+            GroupRuntime runtime = await TrackAsync(Open, cancellationToken).InPlace();
+            RaftNode node = new(_options, runtime);
             Register(group, node);
-            parts.Start();
+            runtime.Start();
             return node;
         }
         catch
@@ -192,13 +192,13 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    private void ReserveGroupId(GroupId group, string refusal)
+    private void ReserveGroupId(GroupId group, string refusalMessage)
     {
         lock (_lock)
         {
             RequireOpen();
             if (_groups.TryGetValue(group, out RaftNode? node) && node?.Stopped.IsCompleted != true)
-                throw InvalidOptions($"Group {group} {refusal}.");
+                throw InvalidOptions($"Group {group} {refusalMessage}.");
             if (node is { AreWritesDone: false })
                 throw PendingWritesError(group);
             _groups[group] = null;
@@ -212,9 +212,9 @@ public sealed class NodeHost : IAsyncDisposable
         lock (_lock)
         {
             RequireOpen();
-            _inFlight.RemoveWhere(static task => task.IsCompleted);
+            _inFlightTasks.RemoveWhere(static task => task.IsCompleted);
             Task<T> task = DedicatedThread.RunAsync("RaftKv opening", action);
-            _inFlight.Add(task);
+            _inFlightTasks.Add(task);
             return task;
         }
     }
@@ -237,29 +237,30 @@ public sealed class NodeHost : IAsyncDisposable
 
     private async Task CloseWhenFaultedAsync()
     {
-        RaftKvException error = await _parts.Faulted.ConfigureAwait(true);
+        RaftKvException error = await _runtime.WhenFaulted.ConfigureAwait(true);
         lock (_lock)
-            _disposeTask ??= _parts.WorkThreads.RunAsync(() => CloseAsync(error));
+            _disposeTask ??= _runtime.WorkThreads.RunAsync(() => CloseAsync(error));
         await _disposeTask.ConfigureAwait(true);
     }
 
     private async Task CloseAsync(RaftKvException? error)
     {
-        RaftNode[] running;
-        Task[] inFlight;
+        RaftNode[] runningNodes;
+        Task[] inFlightTasks;
         lock (_lock)
-            (running, inFlight) = ([.. _groups.Values.OfType<RaftNode>()], [.. _inFlight]);
+            (runningNodes, inFlightTasks) = ([.. _groups.Values.OfType<RaftNode>()], [.. _inFlightTasks]);
         try
         {
-            await Task.WhenAll(running.Select(node => node.DisposeAsync().AsTask())).ConfigureAwait(true);
+            await Task.WhenAll(runningNodes.Select(node => node.DisposeAsync().AsTask())).ConfigureAwait(true);
         }
         finally
         {
             // Close the host even if a state machine throws while stopping. Operations in flight report their errors to their own callers.
-            await Task.WhenAll(inFlight).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-            await _parts.CloseAsync().ConfigureAwait(true);
-            _parts.UnlockDirectory();
-            _stopped.TrySetResult(error);
+            await Task.WhenAll(inFlightTasks).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            await _runtime.CloseAsync().ConfigureAwait(true);
+            _runtime.UnlockDirectory();
+            _stopCompletion.TrySetResult(error);
         }
     }
 

@@ -28,7 +28,8 @@ internal static class NodeOptionsValidator
 
     /// <summary>One sentence for each mistake.</summary>
     public static IReadOnlyList<string> FindErrors(RaftNodeOptions options) =>
-        [.. options.ConfigurationErrors, .. IdentityErrors(options), .. LocationErrors(options), .. AddressErrors(options), .. PeerErrors(options),
+        [.. options.ConfigurationErrors, .. IdentityErrors(options), .. NetworkOptionErrors(options), .. AddressErrors(options),
+            .. PeerErrors(options),
             .. SettingTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options)];
 
     /// <summary>Whether a text is a valid cluster name.</summary>
@@ -86,7 +87,7 @@ internal static class NodeOptionsValidator
         }
     }
 
-    private static IEnumerable<string> LocationErrors(RaftNodeOptions options)
+    private static IEnumerable<string> NetworkOptionErrors(RaftNodeOptions options)
     {
         foreach (string error in DirectoryOptionErrors(options))
             yield return error;
@@ -123,7 +124,7 @@ internal static class NodeOptionsValidator
             yield return "A node with other members needs Listen or ListenSocket, so that they can reach it.";
         if (options.SharedSecret is { Length: < SecretLengthMin })
             yield return $"SharedSecret must have {SecretLengthMin} characters or more, or be left out.";
-        if (options.PreviousSharedSecret is { } previous && (options.SharedSecret is null || previous.Length < SecretLengthMin))
+        if (options.PreviousSharedSecret is { } previousSecret && (options.SharedSecret is null || previousSecret.Length < SecretLengthMin))
             yield return $"PreviousSharedSecret needs SharedSecret, and must have {SecretLengthMin} characters or more.";
         if (options.AlsoListen is not [] && (options.AlsoListen is null || (options.Listen is null && options.ListenSocket is null)))
             yield return "AlsoListen needs Listen or ListenSocket, and must not be null.";
@@ -134,18 +135,18 @@ internal static class NodeOptionsValidator
     // Rejects member addresses such as 0.0.0.0, which is only for listening. A member that dials it reaches its own machine.
     private static IEnumerable<string> AddressErrors(RaftNodeOptions options)
     {
-        const string Expected = "an address that other machines can connect to, such as 10.0.0.1:7001. To bind all interfaces, set Listen";
+        const string ExpectedAddressText = "an address that other machines can connect to, such as 10.0.0.1:7001. To bind all interfaces, set Listen";
         if (options.Connections is not null || options.OpenTransport is not null)
             yield break;
         if (options.Address is IPEndPoint or DnsEndPoint && !AddressParser.IsConnectable(options.Address))
-            yield return $"Address is {MemberEndPoint.ToText(options.Address)}, but must be {Expected}.";
+            yield return $"Address is {MemberEndPoint.ToText(options.Address)}, but must be {ExpectedAddressText}.";
         if (options.JoinThrough is IPEndPoint or DnsEndPoint && !AddressParser.IsConnectable(options.JoinThrough))
             yield return $"JoinThrough is {MemberEndPoint.ToText(options.JoinThrough)}, but must be the address and port of a running member.";
         EndPoint[] members = [.. options.Members.Values.Where(static address => address is IPEndPoint or DnsEndPoint)];
         if (Array.Find(members, static address => !AddressParser.IsConnectable(address)) is { } wildcard
             && !new Discovery.StaticPeerSource([.. members.Where(AddressParser.IsConnectable)]).IsLoopback)
         {
-            yield return $"Members contains {MemberEndPoint.ToText(wildcard)}, but each entry must be {Expected}.";
+            yield return $"Members contains {MemberEndPoint.ToText(wildcard)}, but each entry must be {ExpectedAddressText}.";
         }
     }
 
@@ -163,7 +164,7 @@ internal static class NodeOptionsValidator
         }
 
         string name = options.Peers is null ? nameof(options.PeerSource) : nameof(options.Peers);
-        (bool IsSet, string Name)[] conflicts =
+        (bool IsSet, string Name)[] conflictingOptions =
         [
             (options.Peers is not null && options.PeerSource is not null, nameof(options.PeerSource)),
             (options.Members.Count > 0, nameof(options.Members)),
@@ -173,8 +174,9 @@ internal static class NodeOptionsValidator
             (options.OpenTransport is not null, nameof(options.OpenTransport)),
             (options.QuiesceTicks != 0, nameof(options.QuiesceTicks)),
         ];
-        foreach ((_, string other) in conflicts.Where(static other => other.IsSet))
-            yield return $"{name} finds the members and their IDs automatically over TCP, so it conflicts with {other}: leave {other} out.";
+        foreach ((_, string conflictingOption) in conflictingOptions.Where(static conflictingOption => conflictingOption.IsSet))
+            yield return $"{name} finds the members and their IDs automatically over TCP, so it conflicts with {conflictingOption}: "
+                + $"leave {conflictingOption} out.";
 
         IPEndPoint? listenAddress = options.Listen ?? SocketEndPoint(options);
         bool isLocal = options.Connections is null && (listenAddress is null || IPAddress.IsLoopback(listenAddress.Address))
@@ -212,11 +214,11 @@ internal static class NodeOptionsValidator
             yield return $"FormatMin is {options.FormatMin} and FormatMax {options.FormatMax}, but they must be a range within 1 to "
                 + $"{LogFormat.NumberMax}.";
         }
-        int peers = Math.Max(0, options.Members.Count - 1);
-        if (MemoryBudget.MinimumBytes(options.PayloadBytesMax, peers) is var minimum && options.MemoryBytesMax < minimum)
+        int peerCount = Math.Max(0, options.Members.Count - 1);
+        if (MemoryBudget.MinimumBytes(options.PayloadBytesMax, peerCount) is var memoryBytesMin && options.MemoryBytesMax < memoryBytesMin)
         {
-            yield return $"MemoryBytesMax is {options.MemoryBytesMax}, but must be at least {minimum} for payloads of "
-                + $"{options.PayloadBytesMax} bytes and {peers} other members.";
+            yield return $"MemoryBytesMax is {options.MemoryBytesMax}, but must be at least {memoryBytesMin} for payloads of "
+                + $"{options.PayloadBytesMax} bytes and {peerCount} other members.";
         }
     }
 }

@@ -34,7 +34,7 @@ public sealed class OperatorAccess
     {
         string addressText = MemberEndPoint.Format(address);
         if (!NodeOptionsValidator.IsValidClusterId(ClusterId))
-            throw Failure(RaftKvError.InvalidOptions, $"'{ClusterId}' is not a valid cluster name.");
+            throw CreateError(RaftKvError.InvalidOptions, $"'{ClusterId}' is not a valid cluster name.");
         (OperatorConnection? connection, HandshakeRefusal? refusal) = TryConnect(address, patience, isSecured: true, cancellationToken);
         if (connection is not null)
             return connection;
@@ -43,9 +43,9 @@ public sealed class OperatorAccess
         bool lacksTls = refusal!.Code == RefusalCode.TlsFailed;
         if (lacksTls)
         {
-            (connection, HandshakeRefusal? plain) = TryConnect(address, patience, isSecured: false, cancellationToken);
+            (connection, HandshakeRefusal? plaintextRefusal) = TryConnect(address, patience, isSecured: false, cancellationToken);
             connection?.Dispose();
-            refusal = plain is { IsRemote: true, Code: not RefusalCode.TlsRequired } ? plain : refusal;
+            refusal = plaintextRefusal is { IsRemote: true, Code: not RefusalCode.TlsRequired } ? plaintextRefusal : refusal;
         }
         throw CreateRefusalError(addressText, refusal, lacksTls);
     }
@@ -54,19 +54,19 @@ public sealed class OperatorAccess
         EndPoint address, TimeSpan timeout, bool isSecured, CancellationToken token)
     {
         // The transport's options require a listener, although an operator accepts no connections.
-        using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
+        using Socket placeholderListener = new(SocketType.Stream, ProtocolType.Tcp);
         // Try the secret without and with its trailing line break, because members of release 0.1.0 accept only their exact secret.
-        string? trimmed = SharedSecret?.TrimEnd('\r', '\n');
+        string? trimmedSecret = SharedSecret?.TrimEnd('\r', '\n');
         TcpTransportOptions options = new()
         {
             Self = new NodeId(long.MaxValue),
             ClusterId = ClusterId,
             Peers = new Dictionary<NodeId, EndPoint>(),
-            Listener = unused,
+            Listener = placeholderListener,
             ConnectionProvider = Connections,
             Certificates = isSecured ? Certificates : null,
-            SharedSecret = isSecured ? trimmed : null,
-            PreviousSharedSecret = isSecured && trimmed != SharedSecret ? SharedSecret : null,
+            SharedSecret = isSecured ? trimmedSecret : null,
+            PreviousSharedSecret = isSecured && trimmedSecret != SharedSecret ? SharedSecret : null,
             RequiresSelfSignedTls = isSecured && SharedSecret is not null,
             Seed = 0,
         };
@@ -74,17 +74,17 @@ public sealed class OperatorAccess
             .TryConnect(NodeId.None, address, ConnectionPurpose.Operator, token);
         if (connection is null)
             return (null, refusal);
-        OperatorConnection opened = new(connection, MemberEndPoint.Format(address), options.Clock, timeout, token);
+        OperatorConnection operatorConnection = new(connection, MemberEndPoint.Format(address), options.Clock, timeout, token);
         try
         {
-            opened.Receive();
-            return (opened, null);
+            operatorConnection.Receive();
+            return (operatorConnection, null);
         }
         catch (IOException e)
         {
-            opened.Dispose();
+            operatorConnection.Dispose();
             token.ThrowIfCancellationRequested();
-            return (null, opened.Refusal ?? new HandshakeRefusal(e.Message));
+            return (null, operatorConnection.Refusal ?? new HandshakeRefusal(e.Message));
         }
     }
 
@@ -93,7 +93,7 @@ public sealed class OperatorAccess
         // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
         if (refusal.IsRemote && (refusal.Code == RefusalCode.Malformed || (lacksTls && refusal.Code == RefusalCode.SecretMissing)))
         {
-            return Failure(
+            return CreateError(
                 RaftKvError.FormatNotSpoken,
                 $"The member at {addressText} runs an older release, which does not accept operator connections. Upgrade it.");
         }
@@ -113,9 +113,9 @@ public sealed class OperatorAccess
             _ => null,
         };
         return advice is null
-            ? Failure(RaftKvError.Timeout, $"The member at {addressText} cannot be reached: {reason}.")
-            : Failure(RaftKvError.AccessDenied, $"The member at {addressText} {advice}.");
+            ? CreateError(RaftKvError.Timeout, $"The member at {addressText} cannot be reached: {reason}.")
+            : CreateError(RaftKvError.AccessDenied, $"The member at {addressText} {advice}.");
     }
 
-    private static RaftKvException Failure(RaftKvError error, string message) => new(message, WriteOutcome.NotApplied) { Error = error };
+    private static RaftKvException CreateError(RaftKvError error, string message) => new(message, WriteOutcome.NotApplied) { Error = error };
 }

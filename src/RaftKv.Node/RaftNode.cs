@@ -16,13 +16,14 @@ namespace RaftKv.Node;
 public sealed class RaftNode : IRaftNode, IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
-    private readonly GroupRuntime _parts;
+    private readonly GroupRuntime _runtime;
 
-    internal RaftNode(RaftNodeOptions options, GroupRuntime parts)
+    internal RaftNode(RaftNodeOptions options, GroupRuntime runtime)
     {
         _options = options;
-        _parts = parts;
-        Members = new ClusterMembers(() => Status.Raft, new MembershipRouter(parts, parts.Host.Transport, parts.Host.Time, options).ChangeAsync);
+        _runtime = runtime;
+        Members = new ClusterMembers(
+            () => Status.Raft, new MembershipRouter(runtime, runtime.Host.Transport, runtime.Host.Clock, options).ChangeAsync);
     }
 
     /// <summary>This member's ID.</summary>
@@ -32,41 +33,41 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public ClusterMembers Members { get; }
 
     /// <summary>The node's clock; see <see cref="RaftNodeOptions.TimeProvider"/>.</summary>
-    public TimeProvider Time => _parts.Host.Time;
+    public TimeProvider Time => _runtime.Host.Clock;
 
     /// <summary>The group's ID. It is 0 unless the node runs in a <see cref="NodeHost"/>.</summary>
-    public GroupId Group => _parts.Id;
+    public GroupId Group => _runtime.Id;
 
     /// <summary>The address that the node listens on, or null if it opened no socket.</summary>
-    public IPEndPoint? ListenEndPoint => _parts.Host.ListenEndPoint;
+    public IPEndPoint? ListenEndPoint => _runtime.Host.ListenEndPoint;
 
     /// <summary>The node's status, at most one tick out of date. A change of role or leader shows immediately.</summary>
-    public RaftNodeStatus Status => _parts.Publisher.Status;
+    public RaftNodeStatus Status => _runtime.Publisher.Status;
 
     /// <summary>
     /// Describes a conflict that an operator must resolve: a second cluster with this name, or a second process with this member's ID. Null when
     /// none was seen in the last 10 seconds.
     /// </summary>
-    public string? Conflict => _parts.Host.Conflict;
+    public string? Conflict => _runtime.Host.ClusterConflictMessage;
 
     /// <summary>The leader that this member knows, or null.</summary>
     public NodeId? Leader => Status.Raft.Leader is var leader && leader != NodeId.None ? leader : null;
 
     /// <summary>Completes when the node has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
-    public Task<RaftKvException?> Stopped => _parts.Publisher.Stopped;
+    public Task<RaftKvException?> Stopped => _runtime.Publisher.Stopped;
 
     /// <summary>
     /// Completes when the state machine has applied everything that this member knew to be committed at its start. This needs no other member. A sole
     /// member first elects itself, and applies its whole log. Entries that were committed just before a crash may be missing until a leader is known.
     /// The task also completes if the node stops, or needs a repair from other members first.
     /// </summary>
-    public Task Recovered => _parts.Recovered;
+    public Task Recovered => _runtime.WhenRecovered;
 
     /// <inheritdoc cref="GroupRuntime.AreWritesDone"/>
-    internal bool AreWritesDone => _parts.AreWritesDone;
+    internal bool AreWritesDone => _runtime.AreWritesDone;
 
     /// <inheritdoc cref="GroupRuntime.IsConfiguredInitialMember"/>
-    internal bool IsConfiguredInitialMember => _parts.IsConfiguredInitialMember;
+    internal bool IsConfiguredInitialMember => _runtime.IsConfiguredInitialMember;
 
     /// <summary>Starts a node with an existing state machine, which is in memory or has its own storage.</summary>
     /// <param name="options">The node's options.</param>
@@ -93,10 +94,10 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(openMachine);
         // Opening reads the whole log, which may take seconds, so it does not run on the caller's thread.
         cancellationToken.ThrowIfCancellationRequested();
-        GroupRuntime parts = await DedicatedThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
-        parts.Host.Start();
-        parts.Start();
-        return new RaftNode(parts.Host.Options, parts);
+        GroupRuntime runtime = await DedicatedThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
+        runtime.Host.Start();
+        runtime.Start();
+        return new RaftNode(runtime.Host.Options, runtime);
     }
 
     /// <summary>Replicates and applies a command. Works on every member.</summary>
@@ -123,9 +124,9 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public async ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        ValueTask<CommandResult> committed =
+        ValueTask<CommandResult> commitTask =
             NodeActivities.IsEnabled ? TraceProposal(payload, true, cancellationToken) : Propose(payload, true, cancellationToken);
-        await committed.InPlace();
+        await commitTask.InPlace();
     }
 
     /// <summary>
@@ -162,7 +163,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         if (cancellationToken.IsCancellationRequested)
             return Task.FromCanceled<NodeId>(cancellationToken);
         LeadershipTransferTask transfer = new(target);
-        _parts.Post(transfer, isOnlyRequest: true);
+        _runtime.Post(transfer, isOnlyRequest: true);
         return transfer.Task.WaitAsync(cancellationToken);
     }
 
@@ -173,11 +174,12 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// stops first.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
-        _parts.Publisher.WaitForLeaderAsync(_options.RequestTimeout, _parts.Host.Time, _parts.Host.DescribeUnreachablePeers, cancellationToken);
+        _runtime.Publisher.WaitForLeaderAsync(
+            _options.RequestTimeout, _runtime.Host.Clock, _runtime.Host.DescribeUnreachablePeers, cancellationToken);
 
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        _parts.Publisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken);
+        _runtime.Publisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken);
 
     /// <summary>
     /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its voter role.
@@ -195,7 +197,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         if (gracePeriod == Timeout.InfiniteTimeSpan)
             gracePeriod = TimeSpan.MaxValue;
         ArgumentOutOfRangeException.ThrowIfLessThan(gracePeriod, TimeSpan.Zero);
-        return _parts.DrainAsync((long)Math.Ceiling(gracePeriod / _options.TickInterval));
+        return _runtime.DrainAsync((long)Math.Ceiling(gracePeriod / _options.TickInterval));
     }
 
     /// <summary>
@@ -207,7 +209,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// their outcome. The data directory is unlocked once the node no longer uses the state machine. To close the state machine's files under that
     /// lock, use <see cref="StopAsync"/>.
     /// </remarks>
-    public ValueTask DisposeAsync() => _parts.DisposeAsync();
+    public ValueTask DisposeAsync() => _runtime.DisposeAsync();
 
     /// <summary>Stops the node as <see cref="DisposeAsync"/> does, and closes the state machine before it unlocks the data directory.</summary>
     /// <param name="closeMachine">
@@ -217,7 +219,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public Task StopAsync(Func<ValueTask> closeMachine)
     {
         ArgumentNullException.ThrowIfNull(closeMachine);
-        return _parts.CloseWithMachineAsync(closeMachine);
+        return _runtime.CloseWithMachineAsync(closeMachine);
     }
 
     /// <summary>
@@ -231,13 +233,13 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (datagram.Length > IRaftNode.DatagramBytesMax)
             throw new ArgumentException($"A datagram may have at most {IRaftNode.DatagramBytesMax} bytes.", nameof(datagram));
-        _parts.Host.Transport.SendDatagram(to, Group, datagram);
-        _parts.Host.Transport.Flush();
+        _runtime.Host.Transport.SendDatagram(to, Group, datagram);
+        _runtime.Host.Transport.Flush();
     }
 
     /// <summary>Sets the receiver of what other members send with <see cref="SendDatagram"/>. Datagrams that arrive earlier are dropped.</summary>
     /// <param name="receiver">Called concurrently, with the sender's ID. It must not block.</param>
-    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _parts.DatagramReceived = receiver;
+    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _runtime.DatagramReceived = receiver;
 
     /// <summary>
     /// Sets the handler for operator connections on the members' port. They are accepted only over TLS, with
@@ -245,30 +247,30 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// </summary>
     /// <param name="handler">Serves one connection.</param>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    public void ServeOperators(OperatorHandler handler) => _parts.Host.OperatorRequestHandler = handler;
+    public void ServeOperators(OperatorHandler handler) => _runtime.Host.OperatorRequestHandler = handler;
 
     /// <summary>Returns the recent performance of the disk.</summary>
     public DiskStatus GetDiskStatus()
     {
-        (int flushes, TimeSpan median) = _parts.Host.Metrics.Flushes.Summarize();
-        return new DiskStatus { Flushes = flushes, MedianFlushTime = median, IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace };
+        (int flushCount, TimeSpan medianFlushLatency) = _runtime.Host.Metrics.FlushLatency.Summarize();
+        return new DiskStatus { Flushes = flushCount, MedianFlushTime = medianFlushLatency, IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace };
     }
 
-    bool IRaftNode.IsShortOfSpace => _parts.IsShortOfSpace || _parts.Host.Disk.IsDiskFull;
+    bool IRaftNode.IsShortOfSpace => _runtime.IsShortOfSpace || _runtime.Host.DiskWorker.IsDiskFull;
 
     /// <inheritdoc cref="Driver.DrainCompletedInput"/>
-    internal Task WaitUntilMayCloseAsync() => _parts.WaitUntilMayCloseAsync();
+    internal Task WaitUntilMayCloseAsync() => _runtime.WaitUntilMayCloseAsync();
 
     /// <inheritdoc cref="Driver.ShutdownTimeoutInput"/>
-    internal void EndGracePeriod() => _parts.EndGracePeriod();
+    internal void EndGracePeriod() => _runtime.EndGracePeriod();
 
     /// <summary>Describes what is known about why there is no leader.</summary>
-    internal string ExplainNoLeader() => _parts.Publisher.ExplainNoLeader(_parts.Host.DescribeUnreachablePeers());
+    internal string ExplainNoLeader() => _runtime.Publisher.ExplainNoLeader(_runtime.Host.DescribeUnreachablePeers());
 
-    void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
+    void IRaftNode.ContinueRead(Action continuation) => _runtime.Host.ReadThreads.Add(continuation);
 
     Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
-        _parts.Publisher.WaitUntilAsync(condition, cancellationToken);
+        _runtime.Publisher.WaitUntilAsync(condition, cancellationToken);
 
     // Opens a host that runs only this group.
     private static GroupRuntime Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
@@ -303,51 +305,51 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (payload.Length > _options.PayloadBytesMax)
         {
-            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.TooLarge,
+            return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.TooLarge,
                 $"The command has {payload.Length} bytes, but at most {_options.PayloadBytesMax} are allowed."));
         }
-        if (_parts.Host.Disk.IsDiskFull && (Leader is null || Leader == NodeId))
+        if (_runtime.Host.DiskWorker.IsDiskFull && (Leader is null || Leader == NodeId))
         {
             return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk has no space for the log, and no other member is the leader and can take the write. Free disk space."));
         }
-        if (_parts.LacksSpaceFor(payload))
+        if (_runtime.LacksSpaceFor(payload))
         {
             return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));
         }
-        if (_parts.Host.Memory.Entries.IsFull && (Leader is null || Leader == NodeId))
-            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "The disk cannot keep up with the writes."));
-        if (!_parts.ProposalLimiter.TryEnter(payload.Length))
-            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "Too many writes are pending."));
+        if (_runtime.Host.MemoryBudget.EntryLimiter.IsFull && (Leader is null || Leader == NodeId))
+            return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.Busy, "The disk cannot keep up with the writes."));
+        if (!_runtime.ProposalLimiter.TryEnter(payload.Length))
+            return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.Busy, "Too many writes are pending."));
         ProposalTask proposal =
-            ProposalTask.Begin(payload.Span, _parts.ProposalLimiter, _parts.Host.Metrics, _parts.Envelopes, completesOnCommit);
-        proposal.CancelWith(cancellationToken);
+            ProposalTask.Begin(payload.Span, _runtime.ProposalLimiter, _runtime.Host.Metrics, _runtime.EnvelopePool, completesOnCommit);
+        proposal.RegisterCancellation(cancellationToken);
         ValueTask<CommandResult> completion = proposal.Task;
-        _parts.Post(proposal, _parts.ProposalLimiter.Count == 1);
+        _runtime.Post(proposal, _runtime.ProposalLimiter.Count == 1);
         return completion;
     }
 
     private ValueTask ReadBarrier(CancellationToken cancellationToken)
     {
-        if (_parts.Host.ReadThreads.QueueLength >= _options.PendingReadsMax || !_parts.ReadLimiter.TryEnter(0))
-            return ValueTask.FromException(Refusal(RaftKvError.Busy, "Too many reads are pending."));
-        ReadTask read = ReadTask.Begin(_parts.ReadLimiter, _parts.Host.Metrics);
-        read.CancelWith(cancellationToken);
-        ValueTask completion = read.Task;
-        _parts.Post(read, _parts.ReadLimiter.Count == 1);
+        if (_runtime.Host.ReadThreads.QueueLength >= _options.PendingReadsMax || !_runtime.ReadLimiter.TryEnter(0))
+            return ValueTask.FromException(CreateRefusal(RaftKvError.Busy, "Too many reads are pending."));
+        ReadTask readRequest = ReadTask.Begin(_runtime.ReadLimiter, _runtime.Host.Metrics);
+        readRequest.RegisterCancellation(cancellationToken);
+        ValueTask completion = readRequest.Task;
+        _runtime.Post(readRequest, _runtime.ReadLimiter.Count == 1);
         return completion;
     }
 
     // The inner exception distinguishes a full disk from a store that has reached its quota.
-    private RaftKvException DiskFullError(string message) => Refusal(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
+    private RaftKvException DiskFullError(string message) => CreateRefusal(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
 
-    private RaftKvException Refusal(RaftKvError error, string message, Exception? inner = null)
+    private RaftKvException CreateRefusal(RaftKvError error, string message, Exception? inner = null)
     {
         // Report the stop instead. A stopped node never frees its memory or its disk, so a caller would retry Busy or NoSpace in vain.
         if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)
             return new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
-        _parts.Host.Metrics.RecordRefusedRequest(error);
+        _runtime.Host.Metrics.RecordRefusedRequest(error);
         return new RaftKvException(message, WriteOutcome.NotApplied, Leader, inner) { Error = error };
     }
 }

@@ -100,7 +100,7 @@ public sealed class RaftNodeOptions
     /// Without <see cref="Listen"/>, the node listens on the first of these ports that is free: on loopback if all entries are loopback addresses,
     /// and otherwise on all interfaces. docs/internals/members.md explains when a cluster is bootstrapped.
     /// </remarks>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public string? Peers { get; init; }
 
     /// <summary>A custom source of the replicas' addresses, to use instead of <see cref="Peers"/>. It can be set only in code.</summary>
@@ -174,13 +174,13 @@ public sealed class RaftNodeOptions
     /// Default 10 s; more than 0, and effectively at least two election timeouts. Too small: voters are replaced during pauses. Too large: fault
     /// tolerance stays reduced for longer.
     /// </value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = 1, RangeText = "more than 0")]
     public TimeSpan ReplaceVoterAfter { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>With <see cref="Peers"/>, how long a learner may be unreachable before it is removed. It can join again.</summary>
     /// <value>Default 2 minutes; more than 0, and effectively at least two election timeouts. The cluster is degraded meanwhile.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = 1, RangeText = "more than 0")]
     public TimeSpan RemoveMemberAfter { get; init; } = TimeSpan.FromMinutes(2);
 
@@ -190,7 +190,7 @@ public sealed class RaftNodeOptions
     /// An election starts after <see cref="ElectionTicks"/> ticks without a heartbeat. Too small: elections during pauses of the process or the disk.
     /// Too large: slow failover.
     /// </remarks>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = TimeSpan.TicksPerMillisecond, Max = 10 * TimeSpan.TicksPerSecond, RangeText = "between 1 ms and 10 s")]
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
@@ -244,7 +244,7 @@ public sealed class RaftNodeOptions
 
     /// <summary>How long a proposal or a read may take before it fails, rounded up to whole ticks.</summary>
     /// <value>Default 5 s; at least one tick. Too small: writes fail with <see cref="WriteOutcome.Unknown"/> during a failover.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a stop waits for requests in flight and for the leadership transfer, rounded up to whole ticks.</summary>
@@ -252,7 +252,7 @@ public sealed class RaftNodeOptions
     /// Default 5 s; 0 to one hour. Too small: writes in flight fail with <see cref="WriteOutcome.Unknown"/>, and the other members need an election
     /// to replace their leader. Too large: without a quorum, a stop lasts until its requests time out.
     /// </value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = 0, Max = TimeSpan.TicksPerHour, RangeText = "between 0 and one hour")]
     public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
@@ -384,7 +384,7 @@ public sealed class RaftNodeOptions
     /// Default 5 s; 0 for never, and otherwise one tick to one day. Too small: more reading and hashing. Too large: a full comparison takes longer.
     /// Use the same value on all members.
     /// </value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = 0, Max = TimeSpan.TicksPerDay, RangeText = "between 0 and one day")]
     public TimeSpan AttestationInterval { get; init; } = TimeSpan.FromSeconds(5);
 
@@ -440,16 +440,16 @@ public sealed class RaftNodeOptions
     internal LogFormatRange Formats { get => _formats ?? LibraryFormatVersions.RangeFor(FormatMin, FormatMax); init => _formats = value; }
 
     /// <summary>How many members vote if membership is automatic, and otherwise 0.</summary>
-    internal int AutomaticVoters { get => UsesDiscovery ? Voters : field; init; }
+    internal int AutomaticVoterCount { get => UsesDiscovery ? Voters : field; init; }
 
     /// <inheritdoc cref="Driver.NodeDriverOptions.ReleaseEntriesMin"/>
     internal long ReleaseEntriesMin { get; init; } = Driver.NodeDriverOptions.ReleaseEntriesMinDefault;
 
     /// <inheritdoc cref="Driver.INodeTestHooks"/>
-    internal Driver.INodeTestHooks? Probe { get; init; }
+    internal Driver.INodeTestHooks? TestHooks { get; init; }
 
     /// <summary>The pod ordinal of a simulated member, which has no host name to read it from.</summary>
-    internal int? Ordinal { get; init; }
+    internal int? PodOrdinal { get; init; }
 
     /// <summary>Returns the configured member IDs, or only this member's if none are configured.</summary>
     internal NodeId[] AllMembers() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];
@@ -464,7 +464,7 @@ public sealed class RaftNodeOptions
 
     /// <summary><see cref="AlsoListen"/> in a configuration, where it cannot be set. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AlsoListen))]
-    public IConfigurationSection? AlsoListenSection { get => null; init => _sectionParser.Refuse(value); }
+    public IConfigurationSection? AlsoListenSection { get => null; init => _sectionParser.RecordError(value); }
 
     /// <summary><see cref="Members"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Members))]
@@ -484,7 +484,7 @@ public sealed class RaftNodeOptions
 
     /// <summary><see cref="Certificates"/> in a configuration, where they cannot be set. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Certificates))]
-    public IConfigurationSection? CertificatesSection { get => null; init => _sectionParser.Refuse(value); }
+    public IConfigurationSection? CertificatesSection { get => null; init => _sectionParser.RecordError(value); }
 
     /// <summary><see cref="TickInterval"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(TickInterval))]

@@ -15,7 +15,7 @@ internal sealed class ProtocolRunner
     private bool _mustPump = true;
     private bool _isIdle;
     private long _readyNumber;
-    private string? _fault;
+    private string? _faultReason;
 
     public ProtocolRunner(RaftOptions options, RaftRestore restored, SplittableRandom random)
     {
@@ -40,21 +40,21 @@ internal sealed class ProtocolRunner
             if (_isIdle)
                 return false;
             Pump();
-            bool hasReady = !_protocol.Outbox.IsEmpty || (_fault is null && (_protocol.HasUnwritten || _protocol.HasApplyBatch));
+            bool hasReady = !_protocol.Outbox.IsEmpty || (_faultReason is null && (_protocol.HasUnwrittenState || _protocol.HasApplyBatch));
             _isIdle = !hasReady;
             return hasReady;
         }
     }
 
-    public RaftStatus Status => RaftStatusFactory.Create(_protocol, _dispatcher.RefusedCount, _fault);
+    public RaftStatus Status => RaftStatusFactory.Create(_protocol, _dispatcher.RefusedCount, _faultReason);
 
     public Protocol Protocol => _protocol;
 
-    public bool IsFaulted => _fault is not null;
+    public bool IsFaulted => _faultReason is not null;
 
     public void Tick()
     {
-        if (_fault is not null)
+        if (_faultReason is not null)
             return;
         if (_protocol.Quiescence.IsQuiesced)
         {
@@ -67,16 +67,17 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
         }
         MarkDirty();
     }
 
-    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat) => IsFaulted ? null : _dispatcher.RespondWhileInstalling(heartbeat);
+    public HeartbeatResponse? RespondDuringSnapshotInstall(Heartbeat heartbeat) =>
+        IsFaulted ? null : _dispatcher.RespondDuringSnapshotInstall(heartbeat);
 
     public ReceiveStatus Receive(Message message)
     {
-        if (_fault is not null)
+        if (_faultReason is not null)
             return ReceiveStatus.Faulted;
         MarkDirty();
         try
@@ -85,14 +86,14 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
             return ReceiveStatus.Faulted;
         }
     }
 
     public void OnPersisted(long readyNumber)
     {
-        if (_fault is not null)
+        if (_faultReason is not null)
             return;
         ArgumentOutOfRangeException.ThrowIfGreaterThan(readyNumber, _readyNumber);
         _isIdle = false;
@@ -103,39 +104,39 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
         }
     }
 
     public void OnApplied(LogIndex index)
     {
-        if (_fault is not null)
+        if (_faultReason is not null)
             return;
         try
         {
             // There is new work only if the apply limit was delaying entries.
-            if (_protocol.Applier.ReportApplied(index))
+            if (_protocol.ApplyWindow.ReportApplied(index))
                 MarkDirty();
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
         }
     }
 
     public Ready TakeReady()
     {
         Pump();
-        Audit();
+        CheckInvariants();
         Ready ready = _protocol.Outbox.Take(++_readyNumber);
-        if (_fault is null)
+        if (_faultReason is null)
             _protocol.FillReady(ready);
         return ready;
     }
 
     public void SetLimits(in EntryLimits limits)
     {
-        if (_fault is null && limits != _protocol.Limits && _protocol.SetLimits(limits))
+        if (_faultReason is null && limits != _protocol.Limits && _protocol.SetLimits(limits))
             MarkDirty();
     }
 
@@ -146,7 +147,7 @@ internal sealed class ProtocolRunner
     public TResult RunRequest<TInput, TResult>(TInput input, Func<RoleState, TInput, TResult> request, TResult faultedResult)
         where TInput : allows ref struct
     {
-        if (_fault is not null)
+        if (_faultReason is not null)
             return faultedResult;
         MarkDirty();
         try
@@ -156,7 +157,7 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
             return faultedResult;
         }
     }
@@ -167,7 +168,7 @@ internal sealed class ProtocolRunner
     /// <summary>Reports an external event to the protocol.</summary>
     public void ReportEvent<TInput>(TInput input, Action<Protocol, TInput> report)
     {
-        if (_fault is not null)
+        if (_faultReason is not null)
             return;
         MarkDirty();
         try
@@ -176,7 +177,7 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
         }
     }
 
@@ -191,7 +192,7 @@ internal sealed class ProtocolRunner
 
     private void Pump()
     {
-        if (!_mustPump || _fault is not null)
+        if (!_mustPump || _faultReason is not null)
             return;
         _mustPump = false;
         try
@@ -200,13 +201,13 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
         }
     }
 
-    private void Audit()
+    private void CheckInvariants()
     {
-        if (_invariantChecker is null || _fault is not null)
+        if (_invariantChecker is null || _faultReason is not null)
             return;
         try
         {
@@ -214,15 +215,15 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            Fault(violation);
+            MarkFaulted(violation);
         }
     }
 
-    private void Fault(InvariantViolationException violation)
+    private void MarkFaulted(InvariantViolationException violation)
     {
-        _fault = $"{violation.Message} [{RaftStatusFactory.Summarize(_protocol)}]";
+        _faultReason = $"{violation.Message} [{RaftStatusFactory.Summarize(_protocol)}]";
         _isIdle = false;
         _protocol.Outbox.Clear();
-        _protocol.Outbox.Add(new CoreFaulted { Term = _protocol.Term, Reason = _fault });
+        _protocol.Outbox.Add(new CoreFaulted { Term = _protocol.Term, Reason = _faultReason });
     }
 }

@@ -50,7 +50,7 @@ public sealed class RaftCore
     public NodeId Leader => _protocol.Leader;
 
     /// <summary>The commit index. Cheap to read.</summary>
-    public LogIndex Commit => _protocol.Commit;
+    public LogIndex Commit => _protocol.CommitIndex;
 
     /// <summary>
     /// The index of the first entry in memory, or the last index plus one if there is none. Only Readys can still reference earlier entries. Cheap to
@@ -62,15 +62,15 @@ public sealed class RaftCore
     public long UnwrittenBytes => _protocol.Log.UnwrittenBytes;
 
     /// <summary>The bytes of durable entries in memory, plus the bytes handed out for applying. An entry may count twice. Cheap to read.</summary>
-    public long HeldBytes => _protocol.Log.BytesInMemory - _protocol.Log.UnwrittenBytes + _protocol.Applier.OutstandingBytes;
+    public long HeldBytes => _protocol.Log.BytesInMemory - _protocol.Log.UnwrittenBytes + _protocol.ApplyWindow.OutstandingBytes;
 
     /// <summary>Whether the apply limit is delaying entries that are ready to apply. Cheap to read.</summary>
-    public bool IsHeldBack => _protocol.Applier.IsThrottled(_protocol.Log, _protocol.Commit);
+    public bool IsHeldBack => _protocol.ApplyWindow.IsThrottled(_protocol.Log, _protocol.CommitIndex);
 
     /// <summary>For tests that compare whole logs.</summary>
     internal Protocol Protocol => _protocol;
 
-    private static ChangeResult FaultedChange => new(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
+    private static ChangeResult FaultedChangeResult => new(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
 
     /// <summary>Advances time by one tick. Call it for a quiesced member too, where it costs almost nothing.</summary>
     public void Tick() => _runner.Tick();
@@ -83,7 +83,7 @@ public sealed class RaftCore
     public ReceiveStatus Receive(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
-        message.ThrowIfReturned();
+        message.ThrowIfReturnedToPool();
         return _runner.Receive(message);
     }
 
@@ -125,11 +125,11 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(changes.Length, nameof(changes));
-        return _runner.RunRequest(changes, (role, items) => role.ChangeMembership(items, mode), FaultedChange);
+        return _runner.RunRequest(changes, (role, items) => role.ChangeMembership(items, mode), FaultedChangeResult);
     }
 
     /// <summary>Leaves a committed joint configuration. Only the leader can do this.</summary>
-    public ChangeResult LeaveJoint() => _runner.RunRequest(static role => role.LeaveJoint(), FaultedChange);
+    public ChangeResult LeaveJoint() => _runner.RunRequest(static role => role.LeaveJoint(), FaultedChangeResult);
 
     /// <summary>
     /// Sets the formats that each peer has reported directly to this member on a connection that is still open. Omit peers that have not reported. A
@@ -150,7 +150,7 @@ public sealed class RaftCore
     /// Raises the format to the newest that every member supports, regardless of <see cref="RaftOptions.RaisesFormat"/>. Only the leader can do this.
     /// The format takes effect when its entry is appended, and is permanent once that entry is committed.
     /// </summary>
-    public ChangeResult RaiseFormat() => _runner.RunRequest(static role => role.RaiseFormat(), FaultedChange);
+    public ChangeResult RaiseFormat() => _runner.RunRequest(static role => role.RaiseFormat(), FaultedChangeResult);
 
     /// <summary>
     /// Starts an election without waiting for the randomized election timeout. Use it in a new group, or when the leader is known to be gone. It has
@@ -163,7 +163,7 @@ public sealed class RaftCore
     /// learned the group's commit index. Otherwise several such members could elect a leader that lacks the committed entries.
     /// </summary>
     /// <param name="through">The required index, which replaces any earlier value. Zero removes the requirement.</param>
-    public void RequireLog(LogIndex through) => _runner.ReportEvent(through, static (protocol, index) => protocol.RequireLog(index));
+    public void RequireLog(LogIndex through) => _runner.ReportEvent(through, static (protocol, index) => protocol.RequireLogThrough(index));
 
     /// <summary>Wakes a quiesced group, so that the leader learns which members are reachable.</summary>
     public void Wake() => _runner.ReportEvent(static protocol => protocol.Quiescence.RecordActivity());
@@ -212,7 +212,7 @@ public sealed class RaftCore
 
     /// <summary>Returns the configuration that was in effect at an index. A snapshot at that index must include it.</summary>
     /// <param name="index">An entry of the log, or its base.</param>
-    public Configuration ConfigurationAt(LogIndex index) => _protocol.Configurations.At(index);
+    public Configuration ConfigurationAt(LogIndex index) => _protocol.Configurations.ConfigurationAt(index);
 
     /// <summary>Whether a fetched snapshot should be installed. Call this before replacing the state machine's state.</summary>
     /// <param name="position">The last position that the snapshot includes.</param>
@@ -237,7 +237,7 @@ public sealed class RaftCore
     public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
     {
         ArgumentNullException.ThrowIfNull(heartbeat);
-        return _runner.RespondWhileInstalling(heartbeat);
+        return _runner.RespondDuringSnapshotInstall(heartbeat);
     }
 
     /// <summary>Reports progress in fetching a snapshot. The core notifies the leader, so that the leader keeps waiting.</summary>
@@ -254,7 +254,7 @@ public sealed class RaftCore
     public void ReportUnreachable(NodeId peer) => _runner.ReportEvent(peer, static (protocol, id) =>
     {
         protocol.Quiescence.RecordActivity();
-        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.OnUnreachable();
+        (protocol.Role as LeaderRole)?.Replicator.FindPeer(id)?.OnUnreachable();
     });
 
     /// <summary>
@@ -267,15 +267,15 @@ public sealed class RaftCore
     /// </remarks>
     public void ReportGone(NodeId peer) => _runner.ReportEvent(peer, static (protocol, id) =>
     {
-        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Availability.MarkLost();
-        protocol.EarlyElection.ReportGone(id);
+        (protocol.Role as LeaderRole)?.Replicator.FindPeer(id)?.Availability.MarkUnreachable();
+        protocol.EarlyElection.ReportPeerGone(id);
     });
 
     /// <summary>
     /// Ends the leader lease, so that reads are confirmed by a quorum until the lease is renewed. While a peer runs without
     /// <see cref="RaftOptions.LeaseReads"/>, call this after each message, because that peer may vote for another leader during the lease.
     /// </summary>
-    public void EndLease() => _runner.ReportEvent(static protocol => (protocol.Role as LeaderRole)?.EndLease());
+    public void EndLease() => _runner.ReportEvent(static protocol => (protocol.Role as LeaderRole)?.RevokeLease());
 
     /// <summary>Takes the pending work. The result is empty if there is none.</summary>
     public Ready TakeReady() => _runner.TakeReady();

@@ -6,7 +6,7 @@ namespace RaftKv.Raft;
 /// <summary>Builds a <see cref="RaftStatus"/> from the protocol's state.</summary>
 internal static class RaftStatusFactory
 {
-    public static RaftStatus Create(Protocol protocol, long refusedMessages, string? fault)
+    public static RaftStatus Create(Protocol protocol, long refusedMessageCount, string? faultReason)
     {
         LeaderRole? leader = protocol.Role as LeaderRole;
         return new RaftStatus
@@ -16,8 +16,8 @@ internal static class RaftStatusFactory
             Term = protocol.Term,
             VotedFor = protocol.VotedFor,
             Leader = protocol.Leader,
-            Commit = protocol.Commit,
-            Applied = protocol.Applier.Applied,
+            Commit = protocol.CommitIndex,
+            Applied = protocol.ApplyWindow.AppliedIndex,
             Last = protocol.Log.Last,
             Durable = protocol.Log.DurableIndex,
             Base = protocol.Log.Base,
@@ -26,16 +26,16 @@ internal static class RaftStatusFactory
             Formats = protocol.Options.Formats,
             Peers = leader is null ? [] : PeersOf(leader, protocol),
             UncommittedBytes = leader is null ? 0 : protocol.Log.UncommittedBytes,
-            WritesHaveOneCopy = leader is { Replicator.Witnesses.WritesHaveOneCopy: true },
-            RefusedMessages = refusedMessages,
+            WritesHaveOneCopy = leader is { Replicator.WitnessPolicy.WritesHaveOneCopy: true },
+            RefusedMessages = refusedMessageCount,
             IsQuiesced = protocol.Quiescence.IsQuiesced,
-            Fault = fault,
+            Fault = faultReason,
         };
     }
 
     public static string Summarize(Protocol protocol) =>
-        $"node {protocol.Self}, {protocol.Role.Kind}, term {protocol.Term}, vote {protocol.VotedFor}, commit {protocol.Commit}, "
-        + $"applied {protocol.Applier.Applied} of {protocol.Applier.HandedOutIndex}, log {protocol.Log.Base} to {protocol.Log.Last}, "
+        $"node {protocol.Self}, {protocol.Role.Kind}, term {protocol.Term}, vote {protocol.VotedFor}, commit {protocol.CommitIndex}, "
+        + $"applied {protocol.ApplyWindow.AppliedIndex} of {protocol.ApplyWindow.HandedOutIndex}, log {protocol.Log.Base} to {protocol.Log.Last}, "
         + $"durable {protocol.Log.DurableIndex}, {protocol.Configuration}";
 
     private static PeerStatus[] PeersOf(LeaderRole leader, Protocol protocol)
@@ -45,11 +45,11 @@ internal static class RaftStatusFactory
         {
             Replication.PeerProgress peer = leader.Replicator.Peers[i];
             peers[i] = new PeerStatus(
-                peer.Id, peer.State, peer.Match, peer.Next, peer.Inflight.Count, peer.Inflight.Bytes, peer.Active,
+                peer.Id, peer.State, peer.MatchIndex, peer.NextIndex, peer.Inflight.Count, peer.Inflight.Bytes, peer.IsActive,
                 protocol.PeerFormats.FormatsOf(peer.Id))
             {
                 HasAnswered = peer.HasResponded,
-                SilentTicks = protocol.Now - peer.LastContactAt,
+                SilentTicks = protocol.CurrentTick - peer.LastContactTick,
             };
         }
         return peers;

@@ -98,13 +98,13 @@ public sealed class MemoryCluster : IAsyncDisposable
     /// <param name="side">Some of <see cref="Members"/>.</param>
     public void Partition(params IEnumerable<KeyValueStore> side)
     {
-        NodeId[] inside = [.. side.Select(member => new NodeId(IndexOf(member) + 1))];
-        foreach (NodeId outside in _addresses.Keys.Except(inside))
+        NodeId[] isolatedIds = [.. side.Select(member => new NodeId(IndexOf(member) + 1))];
+        foreach (NodeId otherSideId in _addresses.Keys.Except(isolatedIds))
         {
-            foreach (NodeId member in inside)
+            foreach (NodeId member in isolatedIds)
             {
-                _network.Cut(member, outside);
-                _network.Cut(outside, member);
+                _network.Cut(member, otherSideId);
+                _network.Cut(otherSideId, member);
             }
         }
     }
@@ -138,10 +138,10 @@ public sealed class MemoryCluster : IAsyncDisposable
 
     private static async Task WaitUntilAsync(Func<Task<bool>> condition, CancellationToken cancellationToken)
     {
-        long start = TimeProvider.System.GetTimestamp();
+        long startTimestamp = TimeProvider.System.GetTimestamp();
         while (!await condition().ConfigureAwait(false))
         {
-            if (TimeProvider.System.GetElapsedTime(start) > TimeSpan.FromMinutes(1))
+            if (TimeProvider.System.GetElapsedTime(startTimestamp) > TimeSpan.FromMinutes(1))
                 throw new TimeoutException("There was no leader for one minute. A quorum of the members must be running and connected.");
             await Task.Delay(TickInterval / 4, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }

@@ -19,7 +19,7 @@ public sealed record BackupOptions
     /// Prefer a folder that all members share, on a different disk than their data. A missing folder is created. <c>s3://bucket/prefix</c> needs the
     /// package RaftKv.Backups.S3, and <c>https://account.blob.core.windows.net/container/prefix</c> needs RaftKv.Backups.AzureBlobs.
     /// </remarks>
-    [Setting(Flag = "backup-folder", Help = "the folder or bucket URL where the leader saves backups; all members should share it")]
+    [Setting(CommandLineFlag = "backup-folder", HelpText = "the folder or bucket URL where the leader saves backups; all members should share it")]
     public string? Folder { get; set; }
 
     /// <summary>A backup target to use instead of <see cref="Folder"/>.</summary>
@@ -27,28 +27,28 @@ public sealed record BackupOptions
 
     /// <summary>How often changes are saved. If all members' disks are lost, you lose about this much time of writes.</summary>
     /// <value>Default 10 s; 10 ms to one year. Each interval that has changes creates one file.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
-    [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, Flag = "backup-interval",
-        Help = "how often changes are saved")]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
+    [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, CommandLineFlag = "backup-interval",
+        HelpText = "how often changes are saved")]
     public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How often the whole store is saved. Only the time during which the cluster runs is counted.</summary>
     /// <value>Default one day; 10 ms to one year. If it is too long, a restore has to replay many changes.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
-    [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, Flag = "backup-full-interval",
-        Help = "how often the whole store is saved")]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
+    [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, CommandLineFlag = "backup-full-interval",
+        HelpText = "how often the whole store is saved")]
     public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
 
     /// <summary>The number of scheduled full backups to keep. Everything that was saved after the oldest of them is kept too.</summary>
     /// <value>
     /// Default 3; at least 1. Allow space for one more, and for up to 20 unscheduled full backups, which are taken after a gap in the changes.
     /// </value>
-    [Setting(Min = 1, Flag = "backup-keep", Help = "how many full backups are kept, with the changes since")]
+    [Setting(Min = 1, CommandLineFlag = "backup-keep", HelpText = "how many full backups are kept, with the changes since")]
     public int Keep { get; set; } = 3;
 
     /// <summary>How long the target may make no progress before the backup fails. Automatic compaction waits this long for a backup.</summary>
     /// <value>Default 30 s; 10 ms to a year.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText)]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);
 
@@ -70,20 +70,21 @@ public sealed record BackupOptions
 
     internal IEnumerable<string> ValidationErrors()
     {
-        const string Setting = "Backup:Folder";
-        if ((_parseError ?? BucketUrl.Validate(Setting, Folder) ?? LocalPathValidator.FindError(Setting, BucketUrl.PathOrNull(Folder))) is { } error)
+        const string SettingName = "Backup:Folder";
+        if ((_parseError
+            ?? BucketUrl.Validate(SettingName, Folder) ?? LocalPathValidator.FindError(SettingName, BucketUrl.PathOrNull(Folder))) is { } error)
             yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";
-        foreach (string outOfRange in SettingTable<BackupOptions>.FindErrors(this, "Backup:"))
-            yield return outOfRange;
+        foreach (string rangeError in SettingTable<BackupOptions>.FindErrors(this, "Backup:"))
+            yield return rangeError;
     }
 
     private TimeSpan ReadDuration(IConfigurationSection? section, TimeSpan fallback)
     {
-        OptionSectionParser configured = new();
-        TimeSpan duration = configured.ReadDuration(section, fallback);
-        _parseError ??= configured.Errors.FirstOrDefault();
+        OptionSectionParser parser = new();
+        TimeSpan duration = parser.ReadDuration(section, fallback);
+        _parseError ??= parser.Errors.FirstOrDefault();
         return duration;
     }
 }

@@ -28,11 +28,11 @@ public sealed class BackupReport
     internal static BackupReport Examine(BackupReader reader, Action<long, long>? progress)
     {
         IReadOnlyList<BackupHistory> histories = new BackupCatalog(reader).Histories;
-        (long done, long total) = (0, histories.Sum(static history => history.FullBackups.Count + history.ChangeFiles.Count));
+        (long verifiedFileCount, long totalFileCount) = (0, histories.Sum(static history => history.FullBackups.Count + history.ChangeFiles.Count));
         (List<BackupRange> ranges, List<string> defects, HashSet<string> missingKeys) = ([], [], []);
         foreach (BackupHistory history in histories)
         {
-            List<BackupFileName> intact = [];
+            List<BackupFileName> intactFiles = [];
             foreach ((BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content) in reader.ReadAll(
                 [.. history.FullBackups, .. history.ChangeFiles]))
             {
@@ -41,7 +41,7 @@ public sealed class BackupReport
                     if (FindDefect(content) is { } defect)
                         defects.Add($"{file}: {defect.TrimEnd('.')}.");
                     else
-                        intact.Add(file);
+                        intactFiles.Add(file);
                 }
                 catch (RaftKvException missingKey)
                 {
@@ -49,16 +49,16 @@ public sealed class BackupReport
                     if (missingKeys.Add(missingKey.Message.Replace(file, "", StringComparison.Ordinal)))
                         defects.Add(missingKey.Message);
                 }
-                progress?.Invoke(++done, total);
+                progress?.Invoke(++verifiedFileCount, totalFileCount);
             }
             defects.AddRange(history.Orphans().Select(static file => $"{file}: the file before it is missing."));
-            ranges.AddRange(BackupCatalog.RestorableRanges(new BackupHistory(history.Id, intact)).Select(static range => new BackupRange
+            ranges.AddRange(BackupCatalog.RestorableRanges(new BackupHistory(history.Id, intactFiles)).Select(static range => new BackupRange
             {
-                History = BackupFileName.Describe(range.Last.History),
+                History = BackupFileName.Describe(range.Last.HistoryId),
                 FirstRevision = range.First.Revision,
-                FirstTime = range.First.Time,
+                FirstTime = range.First.CapturedAt,
                 LastRevision = range.Last.Revision,
-                LastTime = range.Last.Time,
+                LastTime = range.Last.CapturedAt,
             }));
         }
         return new BackupReport(ranges, defects);

@@ -36,13 +36,13 @@ internal static class BucketUrl
     {
         string? package = PackageOf(url);
         // The names are constants, so trimming and native compilation keep these methods if the application references their packages.
-        MethodInfo? create = package == S3Package
+        MethodInfo? factoryMethod = package == S3Package
             ? Type.GetType($"{S3Package}.S3BackupTarget, {S3Package}")?.GetMethod("Create", [typeof(Uri)])
             : Type.GetType($"{AzureBlobsPackage}.AzureBlobBackupTarget, {AzureBlobsPackage}")?.GetMethod("Create", [typeof(Uri)]);
-        if (create is null)
+        if (factoryMethod is null)
             throw new ArgumentException($"This URL needs the package {package}. Add it to the application.");
-        return Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed)
-            ? create.CreateDelegate<Func<Uri, IBackupTarget>>()(parsed)
+        return Uri.TryCreate(url, UriKind.Absolute, out Uri? uri)
+            ? factoryMethod.CreateDelegate<Func<Uri, IBackupTarget>>()(uri)
             : throw new ArgumentException("The URL is malformed. If it contains keys, escape their special characters, as in %2F for a slash.");
     }
 

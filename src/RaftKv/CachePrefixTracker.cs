@@ -4,7 +4,7 @@ namespace RaftKv;
 
 /// <summary>Tracks the key prefixes that a store or client has declared as a distributed cache, so that each is declared once.</summary>
 /// <remarks>The cache's puts carry <see cref="PutOptions.CachePrefix"/>, which reaches the store through any decorator.</remarks>
-internal sealed class CachePrefixTracker(TimeProvider time)
+internal sealed class CachePrefixTracker(TimeProvider timeProvider)
 {
     // Bounded, because each declaration is permanent and a decorator might add a different prefix for each user.
     private const int PrefixesMax = 64;
@@ -12,7 +12,7 @@ internal sealed class CachePrefixTracker(TimeProvider time)
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
-    private volatile ReadOnlyMemory<byte>[] _declared = [];
+    private volatile ReadOnlyMemory<byte>[] _declaredPrefixes = [];
     private readonly OptionalTimestamp _refusedAt = new();
 
     /// <summary>The first byte of every cache entry. No text, JSON or protobuf begins with it.</summary>
@@ -21,18 +21,18 @@ internal sealed class CachePrefixTracker(TimeProvider time)
     /// <summary>
     /// Returns the prefix that must be declared before this put, including any prefix that a decorator added. Returns null if there is none.
     /// </summary>
-    public ReadOnlyMemory<byte>? FindUndeclared(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
+    public ReadOnlyMemory<byte>? FindUndeclaredPrefix(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
     {
         if (options is not { CachePrefix: { IsEmpty: false } cachePrefix } || !value.Span.StartsWith(EntryMarker.Span))
             return null;
-        ReadOnlyMemory<byte>[] declared = _declared;
-        foreach (ReadOnlyMemory<byte> prefix in declared)
+        ReadOnlyMemory<byte>[] declaredPrefixes = _declaredPrefixes;
+        foreach (ReadOnlyMemory<byte> prefix in declaredPrefixes)
         {
             if (key.Span.StartsWith(prefix.Span))
                 return null;
         }
-        bool isBackingOff = _refusedAt.Elapsed(time) < RetryInterval;
-        if (isBackingOff || declared.Length >= PrefixesMax || key.Span.IndexOf(cachePrefix.Span) is not (>= 0 and var offset))
+        bool isBackingOff = _refusedAt.Elapsed(timeProvider) < RetryInterval;
+        if (isBackingOff || declaredPrefixes.Length >= PrefixesMax || key.Span.IndexOf(cachePrefix.Span) is not (>= 0 and var offset))
             return null;
         return key[..(offset + cachePrefix.Length)];
     }
@@ -41,8 +41,8 @@ internal sealed class CachePrefixTracker(TimeProvider time)
     {
         lock (_lock)
         {
-            if (!Array.Exists(_declared, known => known.Span.SequenceEqual(prefix.Span)))
-                _declared = [.. _declared, prefix.ToArray()];
+            if (!Array.Exists(_declaredPrefixes, known => known.Span.SequenceEqual(prefix.Span)))
+                _declaredPrefixes = [.. _declaredPrefixes, prefix.ToArray()];
         }
     }
 
@@ -50,5 +50,5 @@ internal sealed class CachePrefixTracker(TimeProvider time)
     /// Records that a server refused a declaration. Declarations resume after a minute, because the server may have been upgraded by then.
     /// </summary>
     /// <returns>Whether this is the first refusal.</returns>
-    public bool RecordRefusal() => _refusedAt.Set(time);
+    public bool RecordRefusal() => _refusedAt.Set(timeProvider);
 }

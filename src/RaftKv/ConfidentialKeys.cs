@@ -21,15 +21,15 @@ internal sealed class ConfidentialKeys(IEnumerable<string> prefixes)
     /// <summary>Returns the parts of a range that contain no confidential keys, in key order.</summary>
     public IEnumerable<KeyRange> VisibleSubranges(KeyRange keys)
     {
-        KeyRange rest = keys;
+        KeyRange remainingRange = keys;
         foreach (KeyRange range in _ranges)
         {
-            if (rest.Contains(range.Start.Span))
-                yield return KeyRange.Between(rest.Start, range.Start);
-            else if (!range.Contains(rest.Start.Span))
+            if (remainingRange.Contains(range.Start.Span))
+                yield return KeyRange.Between(remainingRange.Start, range.Start);
+            else if (!range.Contains(remainingRange.Start.Span))
                 continue;
-            rest = rest.End is { } end ? KeyRange.Between(range.End!.Value, end) : KeyRange.From(range.End!.Value);
+            remainingRange = remainingRange.End is { } end ? KeyRange.Between(range.End!.Value, end) : KeyRange.From(range.End!.Value);
         }
-        yield return rest;
+        yield return remainingRange;
     }
 }

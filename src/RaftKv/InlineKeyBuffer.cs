@@ -9,7 +9,7 @@ internal struct InlineKeyBuffer
     /// <summary>The capacity, which is enough for most keys.</summary>
     public const int BytesMax = 64;
 
-    private byte _first;
+    private byte _firstByte;
 
     /// <summary>Copies the key. Does nothing if the key is too long.</summary>
     public void CopyFrom(ReadOnlySpan<byte> key)

@@ -23,7 +23,7 @@ public static class JsonExtensions
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return store.PutAsync(KeyRange.Bytes(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options, cancellationToken);
+        return store.PutAsync(KeyRange.ToUtf8(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options, cancellationToken);
     }
 
     /// <summary>Deserializes the value from JSON.</summary>
@@ -60,6 +60,6 @@ public static class JsonExtensions
         /// <param name="type">The JSON type information of the value.</param>
         /// <param name="options">Options for the put.</param>
         public static Operation Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
-            Operation.Put(KeyRange.Bytes(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options);
+            Operation.Put(KeyRange.ToUtf8(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options);
     }
 }

@@ -36,18 +36,18 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly StoreComponents _components;
     private readonly LazyRaftNode _node;
     private readonly KeyValueStateMachine _machine;
-    private readonly StoreRequestValidator _rules;
+    private readonly StoreRequestValidator _validator;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
     private readonly CachePrefixTracker _cachePrefixes = new(TimeProvider.System);
-    private readonly LeaderChangedDispatcher _leaderEvents;
+    private readonly LeaderChangedDispatcher _leaderChangedDispatcher;
     private readonly Func<StoreSnapshotCopy> _beginSnapshotCopy;
 
     private KeyValueStore(StoreComponents components, KeyValueStoreOptions options)
     {
-        (_components, _node, _machine, _rules, _reader, _proposer) =
-            (components, components.Node, components.Machine, components.Rules, components.Reader, components.Proposer);
-        _leaderEvents = new LeaderChangedDispatcher(this);
+        (_components, _node, _machine, _validator, _reader, _proposer) =
+            (components, components.Node, components.Machine, components.Validator, components.Reader, components.Proposer);
+        _leaderChangedDispatcher = new LeaderChangedDispatcher(this);
         _beginSnapshotCopy = () => StoreSnapshotCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
             _node.ServeOperators(new OperatorRequestHandler(this, _beginSnapshotCopy, options).Serve);
@@ -62,7 +62,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>The maximum key size, in bytes.</summary>
     /// <value><see cref="KeyValueStoreOptions.KeyBytesMax"/>.</value>
-    public int KeyBytesMax => _rules.KeyBytesMax;
+    public int KeyBytesMax => _validator.KeyBytesMax;
 
     /// <summary>How this member divides its memory budget.</summary>
     public StoreMemory Memory => _components.Memory;
@@ -103,13 +103,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal BackupScheduler? Backups => _components.Backups;
 
-    internal ObjectHostServices Objects => _components.Objects.Host;
+    internal ObjectHostServices ObjectHostServices => _components.ObjectScheduler.Host;
 
     /// <summary>The member's clock.</summary>
-    internal TimeProvider Time => _node.Time;
+    internal TimeProvider TimeProvider => _node.Time;
 
-    /// <inheritdoc cref="StoreComponents.CustomLeaseTime"/>
-    internal TimeProvider? CustomLeaseTime => _components.CustomLeaseTime;
+    /// <inheritdoc cref="StoreComponents.CustomLeaseClock"/>
+    internal TimeProvider? CustomLeaseClock => _components.CustomLeaseClock;
 
     internal StoreReader Reader => _reader;
 
@@ -188,14 +188,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Stores a value under a key.</summary>
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        _cachePrefixes.FindUndeclared(key, value, options) is { } prefix
+        _cachePrefixes.FindUndeclaredPrefix(key, value, options) is { } prefix
             ? DeclareCacheAndPutAsync(prefix, key, value, options, cancellationToken)
             : ProposePutAsync(key, value, options, cancellationToken);
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public ValueTask<PutResult> PutAsync(
         string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        PutAsync(KeyRange.Bytes(key), KeyRange.Bytes(value), options, cancellationToken);
+        PutAsync(KeyRange.ToUtf8(key), KeyRange.ToUtf8(value), options, cancellationToken);
 
     /// <summary>
     /// Waits until this member has applied every write that was acknowledged before the call. Later serializable reads see those writes.
@@ -219,12 +219,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (readOptions.Revision != 0)
         {
             RangeOptions rangeOptions = new() { Serializable = readOptions.Serializable, Revision = readOptions.Revision };
-            RangeResult found = await RangeAsync(KeyRange.Single(key), rangeOptions, cancellationToken).InPlace();
-            return found.Items.Count == 0 ? null : found.Items[0];
+            RangeResult rangeResult = await RangeAsync(KeyRange.Single(key), rangeOptions, cancellationToken).InPlace();
+            return rangeResult.Items.Count == 0 ? null : rangeResult.Items[0];
         }
-        _rules.CheckKey(key);
-        ValueTask barrier = PrepareReadAsync(readOptions, cancellationToken);
-        bool mustWait = !barrier.IsCompleted;
+        _validator.CheckKey(key);
+        ValueTask readBarrierTask = PrepareReadAsync(readOptions, cancellationToken);
+        bool mustWait = !readBarrierTask.IsCompleted;
         // The caller may reuse the key's buffer after the call returns, so copy it. A short key is copied inline, which avoids an allocation.
         InlineKeyBuffer keyCopy = default;
         int length = key.Length;
@@ -232,7 +232,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             key = key.ToArray();
         else
             keyCopy.CopyFrom(key.Span);
-        await barrier.InPlace();
+        await readBarrierTask.InPlace();
         if (mustWait && !_machine.FitsInCache)
             await new ReadThreadAwaitable(_node, cancellationToken);
         return length > InlineKeyBuffer.BytesMax ? _reader.Get(key.Span) : _reader.Get(keyCopy[..length]);
@@ -240,18 +240,18 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
     public ValueTask<KeyValue?> GetAsync(string key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
-        GetAsync(KeyRange.Bytes(key), options, cancellationToken);
+        GetAsync(KeyRange.ToUtf8(key), options, cancellationToken);
 
     /// <summary>Reads a range in one response, up to the limit in the options. For large ranges, use <see cref="EnumerateAsync"/>.</summary>
     public async ValueTask<RangeResult> RangeAsync(
         KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
-        _rules.CheckRange(range);
+        _validator.CheckRange(range);
         StoreRequestValidator.CheckOptions(readOptions);
-        ValueTask barrier = PrepareReadAsync(readOptions, cancellationToken);
+        ValueTask readBarrierTask = PrepareReadAsync(readOptions, cancellationToken);
         bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine is { IsOpen: true, FitsInCache: true };
-        await (canReadInline ? barrier : ReadThreadAwaitable.SwitchAfterBarrierAsync(barrier, _node, cancellationToken)).InPlace();
+        await (canReadInline ? readBarrierTask : ReadThreadAwaitable.SwitchAfterBarrierAsync(readBarrierTask, _node, cancellationToken)).InPlace();
         return _reader.Range(range, readOptions);
     }
 
@@ -263,7 +263,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask<RangeReader> OpenRangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
-        _rules.CheckRange(range);
+        _validator.CheckRange(range);
         StoreRequestValidator.CheckOptions(readOptions);
         if (readOptions.IsSorted)
         {
@@ -280,15 +280,15 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         KeyRange range, RangeOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
-        _rules.CheckRange(range);
+        _validator.CheckRange(range);
         StoreRequestValidator.CheckPagingOptions(readOptions);
         // Do not use InPlace here: the caller's code runs after an await in an iterator, and must not run on the library's threads.
         await PrepareReadAsync(readOptions, cancellationToken).ConfigureAwait(false);
-        long remaining = readOptions.Limit == 0 ? long.MaxValue : readOptions.Limit;
+        long remainingCount = readOptions.Limit == 0 ? long.MaxValue : readOptions.Limit;
         long revision = readOptions.Revision;
-        for (KeyRange? unreadRange = range; unreadRange is not null && remaining > 0;)
+        for (KeyRange? unreadRange = range; unreadRange is not null && remainingCount > 0;)
         {
-            int size = readOptions.HasRevisionFilter ? readOptions.PageSize : (int)Math.Min(remaining, readOptions.PageSize);
+            int size = readOptions.HasRevisionFilter ? readOptions.PageSize : (int)Math.Min(remainingCount, readOptions.PageSize);
             RangeResult page = _reader.ReadPage(unreadRange, revision, size, readOptions.KeysOnly);
             revision = revision <= 0 ? page.Revision : revision;
             foreach (KeyValue pair in page.Items)
@@ -296,7 +296,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
                 if (!readOptions.PassesFilter(pair))
                     continue;
                 yield return pair;
-                if (--remaining == 0)
+                if (--remainingCount == 0)
                     yield break;
             }
             unreadRange = page.More ? unreadRange.After(page.Items[^1].Key) : null;
@@ -308,7 +308,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         ReadOptions readOptions = options ?? ReadOptions.Default;
-        _rules.CheckRange(range);
+        _validator.CheckRange(range);
         await ReadThreadAwaitable.SwitchAfterBarrierAsync(PrepareReadAsync(readOptions, cancellationToken), _node, cancellationToken).InPlace();
         return _reader.Count(range, readOptions.Revision);
     }
@@ -321,7 +321,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask<DeleteResult> DeleteAsync(
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
-        _rules.CheckRange(range);
+        _validator.CheckRange(range);
         OperationCommand command = new(Operation.Delete(range, options));
         return (DeleteResult)(await _proposer.RunAsync(command, cancellationToken).InPlace()).Operation!;
     }
@@ -360,7 +360,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="RaftKvException">This attempt failed, or a later write has reused the slot.</exception>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
-        _reader.ThrowIfDropped(operation, _proposer.RunOnceAsync(operation, id, cancellationToken));
+        _reader.ThrowIfValueDropped(operation, _proposer.RunOnceAsync(operation, id, cancellationToken));
 
     /// <summary>
     /// Revokes a lease like <see cref="ILeases.RevokeAsync"/>, and returns the revision. This is for servers that expose the store.
@@ -395,7 +395,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Transaction transaction, bool serializable, long answerBytesMax, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(answerBytesMax);
-        _rules.CheckTransaction(transaction);
+        _validator.CheckTransaction(transaction);
         if (!transaction.IsReadOnly)
             throw new InvalidRequestException(RequestError.Contradiction, "The transaction contains a write. Run it with TransactAsync.");
         if (serializable)
@@ -424,7 +424,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
         WatchOptions watchOptions = options ?? WatchOptions.Default;
-        _rules.CheckRange(range);
+        _validator.CheckRange(range);
         StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
         return _node.IsOpen
             ? new ChangeFeed(Watches, _machine.Signal, _node.Time, range, watchOptions).FollowAsync(cancellationToken)
@@ -434,7 +434,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Opens a set of watches that one task can follow together. With <see cref="WatchAsync"/>, each watch needs its own task.</summary>
     /// <exception cref="RaftKvException">The store is not open yet (<see cref="Prepare(KeyValueStoreOptions)"/>).</exception>
     public WatchSet OpenWatches() => _node.IsOpen
-        ? new WatchSet(Watches, _rules, _machine.Signal, _node.Time, _machine.WaiterOptions)
+        ? new WatchSet(Watches, _validator, _machine.Signal, _node.Time, _machine.WaiterTaskOptions)
         : throw _node.Status.StopReason!;
 
     /// <summary>
@@ -454,7 +454,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         string name)
         where TState : class, new()
         where TContext : JsonSerializerContext =>
-            new(_components.Objects, name, new JsonCodec<TState>(ObjectJsonContract<TState>.Of(typeof(TContext))));
+            new(_components.ObjectScheduler, name, new JsonCodec<TState>(ObjectJsonContract<TState>.Of(typeof(TContext))));
 
     /// <summary>Starts this member's replica of an object that has a custom serializer. Calls wait until the state is loaded.</summary>
     /// <typeparam name="TState">The type of the object's state.</typeparam>
@@ -465,7 +465,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         where TState : class, new()
     {
         ArgumentNullException.ThrowIfNull(serializer);
-        return new ReplicatedObject<TState>(_components.Objects, name, new CustomSerializerCodec<TState>(serializer));
+        return new ReplicatedObject<TState>(_components.ObjectScheduler, name, new CustomSerializerCodec<TState>(serializer));
     }
 
     /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
@@ -474,7 +474,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
     /// <inheritdoc cref="StoreReader.WaitForSweepAsync"/>
-    internal Task WaitForSweepAsync(CancellationToken cancellationToken) => _reader.WaitForSweepAsync(cancellationToken);
+    internal Task WaitForExpiredKeySweepAsync(CancellationToken cancellationToken) => _reader.WaitForSweepAsync(cancellationToken);
 
     /// <summary>
     /// Removes everything that was deleted or overwritten before the call from the files of every member, while the cluster keeps serving. This
@@ -504,7 +504,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async Task<ErasureStatus> DismissFormerMembersAsync(IEnumerable<NodeId> members, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(members);
-        await _components.FormerMembers.DismissAsync(members, cancellationToken).InPlace();
+        await _components.FormerMemberCleaner.DismissAsync(members, cancellationToken).InPlace();
         return await _components.Erasure.GetStatusAsync(cancellationToken).InPlace();
     }
 
@@ -593,11 +593,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <remarks>The enumeration ends after <see cref="LeaderChangeReason.MemberStopped"/>.</remarks>
     public async IAsyncEnumerable<LeaderChange> WatchLeaderAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        LeaderChange? last = null;
-        while (last is not { Reason: LeaderChangeReason.MemberStopped })
+        LeaderChange? lastChange = null;
+        while (lastChange is not { Reason: LeaderChangeReason.MemberStopped })
         {
-            last = await _node.WaitForLeaderChangeAsync(last, cancellationToken).ConfigureAwait(false);
-            yield return last;
+            lastChange = await _node.WaitForLeaderChangeAsync(lastChange, cancellationToken).ConfigureAwait(false);
+            yield return lastChange;
         }
     }
 
@@ -607,8 +607,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </summary>
     public event EventHandler<LeaderChange> LeaderChanged
     {
-        add => _leaderEvents.Add(value);
-        remove => _leaderEvents.Remove(value);
+        add => _leaderChangedDispatcher.Add(value);
+        remove => _leaderChangedDispatcher.Remove(value);
     }
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
@@ -651,7 +651,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             yield return batch;
     }
 
-    private ValueTask<TransactionResult> ProposeAsync(Operation transaction, CancellationToken cancellationToken) => _reader.ThrowIfDropped(
+    private ValueTask<TransactionResult> ProposeAsync(Operation transaction, CancellationToken cancellationToken) => _reader.ThrowIfValueDropped(
         transaction,
         transaction.HasTimeToLive
             ? _components.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)

@@ -55,7 +55,7 @@ public sealed class KeyValueStoreOptions
     public Socket? ListenSocket { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.Peers"/>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public string? Peers { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.PeerSource"/>
@@ -85,7 +85,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>The protocol's unit of time. A follower starts an election after at least ten ticks without a heartbeat from the leader.</summary>
     /// <value>Default 100 ms; 1 ms to 10 s. If it is too short, process pauses cause elections. If it is too long, failover is slow.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan TickInterval { get; init; } = NodeDefaults.TickInterval;
 
     /// <summary>
@@ -99,7 +99,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>How long a request may take. Transient failures, such as a busy member or a missing leader, are retried until then.</summary>
     /// <value>Default 5 s. If it is too short, writes fail with <see cref="WriteOutcome.Unknown"/> during a failover.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan RequestTimeout { get; init; } = NodeDefaults.RequestTimeout;
 
     /// <summary>The maximum key size.</summary>
@@ -128,8 +128,8 @@ public sealed class KeyValueStoreOptions
     /// available to the runtime. Set a budget if your application needs more than the other half, or has several stores.
     /// </value>
     [Setting(
-        Min = BudgetBytesMin, AllowsZero = true, Flag = "memory-budget-bytes",
-        Help = "the memory budget; 0 for three eighths of the container's limit")]
+        Min = BudgetBytesMin, AllowsZero = true, CommandLineFlag = "memory-budget-bytes",
+        HelpText = "the memory budget; 0 for three eighths of the container's limit")]
     public long MemoryBudgetBytes { get; init; }
 
     /// <summary>The maximum memory for requests, messages and log entries. Beyond it, requests are rejected as busy.</summary>
@@ -190,7 +190,7 @@ public sealed class KeyValueStoreOptions
     /// <value>
     /// Default 0, for no limit; otherwise at least one second. A revision may be kept one sixteenth longer, or more after members restart.
     /// </value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = StoreOptionLimits.HistoryRetentionTicksMin, AllowsZero = true, RangeText = "at least a second")]
     public TimeSpan HistoryTimeMax { get; init; }
 
@@ -198,7 +198,7 @@ public sealed class KeyValueStoreOptions
     /// <value>
     /// Default 0, which compacts as soon as a limit is exceeded. An interval lets a briefly disconnected watch resume after a burst of writes.
     /// </value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = 0)]
     public TimeSpan CompactionInterval { get; init; }
 
@@ -213,7 +213,7 @@ public sealed class KeyValueStoreOptions
     public long? HistoryBytesMax { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.StopTimeout"/>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan StopTimeout { get; init; } = NodeDefaults.StopTimeout;
 
     /// <summary>
@@ -264,16 +264,16 @@ public sealed class KeyValueStoreOptions
     public bool ActivatesFormats { get; init; } = NodeDefaults.ActivatesFormats;
 
     /// <inheritdoc cref="RaftNodeOptions.ReplaceVoterAfter"/>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan ReplaceVoterAfter { get; init; } = NodeDefaults.ReplaceVoterAfter;
 
     /// <inheritdoc cref="RaftNodeOptions.RemoveMemberAfter"/>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan RemoveMemberAfter { get; init; } = NodeDefaults.RemoveMemberAfter;
 
     /// <summary>How often the members compare a few megabytes of their stores. A member whose store differs from the majority's is rebuilt.</summary>
     /// <value>Default 5 s; 0 to disable; at most one day. With a longer interval, it takes longer to compare the whole store.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan AttestationInterval { get; init; } = NodeDefaults.AttestationInterval;
 
     /// <summary>Enables automatic backups. The leader saves full backups, and the changes between them, to a folder or another target.</summary>
@@ -342,11 +342,11 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>Reports an error if <see cref="AlsoListen"/> is set in configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AlsoListen))]
-    public IConfigurationSection? AlsoListenSection { get => null; init => _sectionParser.Refuse(value); }
+    public IConfigurationSection? AlsoListenSection { get => null; init => _sectionParser.RecordError(value); }
 
     /// <summary>Reports an error if <see cref="Certificates"/> is set in configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Certificates))]
-    public IConfigurationSection? CertificatesSection { get => null; init => _sectionParser.Refuse(value); }
+    public IConfigurationSection? CertificatesSection { get => null; init => _sectionParser.RecordError(value); }
 
     /// <summary>Binds <see cref="TickInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(TickInterval))]
@@ -406,17 +406,18 @@ public sealed class KeyValueStoreOptions
     /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemory()
     {
-        long budget = Math.Max(BudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
+        long budgetBytes = Math.Max(BudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
         long nodeBytesMin = MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Members.Count - 1);
-        long nodeBytes = ShrinkIfDefault(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budget / 8 * 3, nodeBytesMin));
-        long cacheBytes = ShrinkIfDefault(CacheBytes, CacheBytesDefault, budget / 4);
-        long watchCacheBytes = ShrinkIfDefault(WatchCacheBytes, WatchCacheBytesDefault, budget / 32);
+        long nodeBytes = ShrinkIfDefault(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budgetBytes / 8 * 3, nodeBytesMin));
+        long cacheBytes = ShrinkIfDefault(CacheBytes, CacheBytesDefault, budgetBytes / 4);
+        long watchCacheBytes = ShrinkIfDefault(WatchCacheBytes, WatchCacheBytesDefault, budgetBytes / 32);
         // The node never uses its whole share at once, so calls may overcommit: they get at least a third of the budget.
         long callBytes = Math.Max(
-            budget / 3, budget - Math.Min(nodeBytes, budget) - Math.Min(cacheBytes, budget) - (2 * Math.Min(watchCacheBytes, budget)));
+            budgetBytes / 3,
+            budgetBytes - Math.Min(nodeBytes, budgetBytes) - Math.Min(cacheBytes, budgetBytes) - (2 * Math.Min(watchCacheBytes, budgetBytes)));
         return new StoreMemory
         {
-            BudgetBytes = budget,
+            BudgetBytes = budgetBytes,
             NodeBytes = nodeBytes,
             CacheBytes = cacheBytes,
             WatchCacheBytes = watchCacheBytes,
@@ -424,7 +425,8 @@ public sealed class KeyValueStoreOptions
             AnswerBytes = Math.Max(callBytes / 5 * 3, 4L * RequestBytesMax),
         };
 
-        static long ShrinkIfDefault(long bytes, long defaultBytes, long share) => bytes == defaultBytes ? Math.Min(bytes, share) : bytes;
+        static long ShrinkIfDefault(long bytes, long defaultBytes, long budgetShareBytes) =>
+            bytes == defaultBytes ? Math.Min(bytes, budgetShareBytes) : bytes;
     }
 
     /// <summary>

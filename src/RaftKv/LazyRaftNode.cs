@@ -24,7 +24,7 @@ internal sealed class LazyRaftNode : IRaftNode
     private readonly CancellationTokenSource _stopping = new();
 
     // Waiting requests continue on the thread pool, not on the thread that opened the node.
-    private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _openedSignal = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // Completes with the open node, or with null if it was closed first. Continuations run inline, so that a fault is noticed even while the thread
     // pool is blocked.
@@ -48,7 +48,7 @@ internal sealed class LazyRaftNode : IRaftNode
     {
         (_options, _machine, _node, Time, _openAttempt) = (options, machine, running, running.Time, Task.CompletedTask);
         _status = UnopenedStatus(options.NodeId, ClosedError());
-        _opened.SetResult();
+        _openedSignal.SetResult();
     }
 
     public bool IsOpen => _node is not null;
@@ -57,7 +57,7 @@ internal sealed class LazyRaftNode : IRaftNode
     public long RevisionAtOpen { get; private set; }
 
     /// <summary>Called when <see cref="OpenAsync"/> has opened the node, before waiting requests continue.</summary>
-    public Action? Opened { get; set; }
+    public Action? OnOpened { get; set; }
 
     public TimeProvider Time { get; }
 
@@ -103,7 +103,7 @@ internal sealed class LazyRaftNode : IRaftNode
                     static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
             }
         }
-        return _opened.Task;
+        return _openedSignal.Task;
     }
 
     /// <summary>Waits until the member is open.</summary>
@@ -184,28 +184,28 @@ internal sealed class LazyRaftNode : IRaftNode
             await node.StopAsync(closeMachine).InPlace();
             return;
         }
-        RaftKvException closed = ClosedError();
-        _status = UnopenedStatus(_options.NodeId, closed);
-        if (_opened.TrySetException(closed))
-            _ = _opened.Task.Exception;
+        RaftKvException closedError = ClosedError();
+        _status = UnopenedStatus(_options.NodeId, closedError);
+        if (_openedSignal.TrySetException(closedError))
+            _ = _openedSignal.Task.Exception;
         _openResult.TrySetResult(null);
         await closeMachine().InPlace();
     }
 
     private async Task TryOpenAsync(CancellationToken cancellationToken)
     {
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
         try
         {
-            RaftNode node = await StartAsync(linked.Token).InPlace();
+            RaftNode node = await StartAsync(linkedCancellation.Token).InPlace();
             node.ReceiveDatagrams(_datagramReceiver!);
             RevisionAtOpen = _machine.Signal.Revision;
             _node = node;
             if (_operatorHandler is { } operatorHandler)
                 node.ServeOperators(operatorHandler);
-            Opened?.Invoke();
+            OnOpened?.Invoke();
             _openResult.TrySetResult(node);
-            _opened.TrySetResult();
+            _openedSignal.TrySetResult();
         }
         catch (RaftKvException failure)
         {
@@ -246,12 +246,12 @@ internal sealed class LazyRaftNode : IRaftNode
     private async Task<RaftKvException?> WaitForStopAsync() => await _openResult.Task.InPlace() is { } node ? await node.Stopped.InPlace() : null;
 
     // Rethrows the exception on one of the node's own timers, which stops the member with that reason.
-    private void ReportTimerFailure(Exception unexpected)
+    private void ReportTimerFailure(Exception exception)
     {
         if (_node is { } node)
-            _ = node.Time.CreateTimer(_ => ExceptionDispatchInfo.Throw(unexpected), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+            _ = node.Time.CreateTimer(_ => ExceptionDispatchInfo.Throw(exception), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
         else
-            StoreLog.TimerFailed(StoreLog.Of(_options), unexpected);
+            StoreLog.TimerFailed(StoreLog.CreateLogger(_options), exception);
     }
 
     private async ValueTask<CommandResult> ProposeWhenOpenAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)

@@ -18,12 +18,12 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
 {
     private const int PageBytes = 256 * 1024;
 
-    private readonly ILogger _logger = StoreLog.Of(storeOptions);
+    private readonly ILogger _logger = StoreLog.CreateLogger(storeOptions);
     private readonly AuditTrail _audit = store.CreateAuditTrail(storeOptions.LoggerFactory);
 
     public void Serve(IOperatorConnection connection, CancellationToken stoppingToken)
     {
-        OperatorRequest request = JsonSerializer.Deserialize(connection.Receive(), OperatorJson.Default.OperatorRequest)
+        OperatorRequest request = JsonSerializer.Deserialize(connection.Receive(), OperatorJsonContext.Default.OperatorRequest)
             ?? throw new JsonException("The request is empty.");
         if (request.Operation != OperatorRequest.Status)
             StoreLog.OperatorAsks(_logger, store.Status.NodeId, connection.Remote, request.Operation);
@@ -56,11 +56,12 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             User = (connection as OperatorConnection)?.CertificateSubject,
             OsAccount = request.Account,
         };
-        entry.Target.AddJson(JsonSerializer.SerializeToElement(request with { Order = null }, OperatorJson.Default.OperatorRequest));
+        entry.Target.AddJson(JsonSerializer.SerializeToElement(request with { Order = null }, OperatorJsonContext.Default.OperatorRequest));
         if (request.Order is { } membershipChange)
         {
             entry.Target.AddLiteral("change", membershipChange.Action.ToString());
-            entry.Target.AddJson(JsonSerializer.SerializeToElement(membershipChange with { Action = default }, OperatorJson.Default.MembershipOrder));
+            entry.Target.AddJson(
+                JsonSerializer.SerializeToElement(membershipChange with { Action = default }, OperatorJsonContext.Default.MembershipOrder));
         }
         OperatorResponse response;
         try
@@ -110,12 +111,12 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             case OperatorRequest.Diagnose:
                 return new OperatorResponse { Facts = store.Diagnostics.CollectAsync(request.WithHashes, stoppingToken).GetAwaiter().GetResult() };
             case OperatorRequest.Put:
-                return new OperatorResponse { Revision = Wait(store.PutAsync(request.Key, request.Value, null, stoppingToken)).Revision };
+                return new OperatorResponse { Revision = WaitForResult(store.PutAsync(request.Key, request.Value, null, stoppingToken)).Revision };
             case OperatorRequest.Delete:
-                DeleteResult deleted = Wait(store.DeleteAsync(request.ToRange(), null, stoppingToken));
-                return new OperatorResponse { Revision = deleted.Revision, Count = deleted.Deleted };
+                DeleteResult deleteResult = WaitForResult(store.DeleteAsync(request.ToRange(), null, stoppingToken));
+                return new OperatorResponse { Revision = deleteResult.Revision, Count = deleteResult.Deleted };
             case OperatorRequest.Count:
-                return new OperatorResponse { Count = Wait(store.CountAsync(request.ToRange(), null, stoppingToken)) };
+                return new OperatorResponse { Count = WaitForResult(store.CountAsync(request.ToRange(), null, stoppingToken)) };
             case OperatorRequest.Compact:
                 store.CompactAsync(request.Revision, stoppingToken).AsTask().GetAwaiter().GetResult();
                 return new OperatorResponse();
@@ -125,9 +126,9 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
                     Erasure = ErasureStatusJsonWriter.Write(ServeErasureAsync(request, stoppingToken).GetAwaiter().GetResult()),
                 };
             case OperatorRequest.Read:
-                return Read(request, connection, stoppingToken);
+                return ServeRead(request, connection, stoppingToken);
             case OperatorRequest.Backup:
-                return BackUp(request, connection, stoppingToken);
+                return ServeBackup(request, connection, stoppingToken);
             case OperatorRequest.ObjectState or OperatorRequest.ObjectLog or OperatorRequest.SkipObjectCommand:
                 return ServeObject(request, connection, stoppingToken);
             case not null when request.IsAboutWork:
@@ -138,20 +139,20 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
         }
     }
 
-    private OperatorResponse Read(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    private OperatorResponse ServeRead(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
         RangeOptions options =
             new() { Revision = request.Revision, Limit = request.Limit, KeysOnly = request.KeysOnly, Serializable = request.Serializable };
-        using RangeReader reader = Wait(store.OpenRangeAsync(request.ToRange(), options, stoppingToken));
+        using RangeReader reader = WaitForResult(store.OpenRangeAsync(request.ToRange(), options, stoppingToken));
         while (!reader.IsDone)
             Send(connection, new OperatorResponse { More = true, Pairs = [.. reader.Read(PageBytes).Select(KeyValueDto.Of)] });
         return new OperatorResponse { Revision = reader.Revision };
     }
 
-    private OperatorResponse BackUp(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    private OperatorResponse ServeBackup(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
         if (!request.Serializable)
-            Wait(store.ReadBarrierAsync(stoppingToken));
+            WaitForResult(store.ReadBarrierAsync(stoppingToken));
         using StoreSnapshotCopy copy = beginSnapshotCopy();
         Send(connection, new OperatorResponse { More = true, Count = copy.FileBytes });
         byte[] message = new byte[1 + PageBytes];
@@ -184,8 +185,8 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
         return new OperatorResponse();
     }
 
-    private static T Wait<T>(ValueTask<T> call) => call.AsTask().GetAwaiter().GetResult();
+    private static T WaitForResult<T>(ValueTask<T> call) => call.AsTask().GetAwaiter().GetResult();
 
     private static void Send(IOperatorConnection connection, OperatorResponse response) =>
-        connection.Send(JsonSerializer.SerializeToUtf8Bytes(response, OperatorJson.Default.OperatorResponse));
+        connection.Send(JsonSerializer.SerializeToUtf8Bytes(response, OperatorJsonContext.Default.OperatorResponse));
 }

@@ -12,7 +12,7 @@ public sealed record RestoreOptions
     private string? _bindingError;
 
     /// <summary>The backup folder or URL, which is not modified. Set either this or <see cref="Target"/>.</summary>
-    [Setting(Flag = "restore-folder", Help = "a folder or bucket URL to restore into a new cluster; ignored once it has held a key")]
+    [Setting(CommandLineFlag = "restore-folder", HelpText = "a folder or bucket URL to restore into a new cluster; ignored once it has held a key")]
     public string? Folder { get; set; }
 
     /// <summary>A backup target to use instead of <see cref="Folder"/>.</summary>
@@ -20,20 +20,20 @@ public sealed record RestoreOptions
 
     /// <summary>The revision to restore.</summary>
     /// <value>Default 0, for the latest revision.</value>
-    [Setting(Min = 0, Flag = "restore-revision", Help = "the last revision to restore; 0 for the newest")]
+    [Setting(Min = 0, CommandLineFlag = "restore-revision", HelpText = "the last revision to restore; 0 for the newest")]
     public long Revision { get; set; }
 
     /// <summary>Restores the last state that was saved at or before this time, by the clock of the member that saved it.</summary>
     /// <value>Default null, for the latest state.</value>
-    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
-    [Setting(Flag = "restore-time", Help = "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z")]
+    [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
+    [Setting(CommandLineFlag = "restore-time", HelpText = "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z")]
     public DateTimeOffset? Time { get; set; }
 
     /// <summary>
     /// Selects a cluster if several have saved backups to the same folder or target. It is the 16 digits at the start of the file names.
     /// </summary>
     /// <value>Default null. The restore then fails if the choice is ambiguous.</value>
-    [Setting(Flag = "restore-history", Help = "which cluster to restore, if the folder has backups of several")]
+    [Setting(CommandLineFlag = "restore-history", HelpText = "which cluster to restore, if the folder has backups of several")]
     public string? History { get; set; }
 
     /// <summary>A key for the backups, in addition to the restored member's <see cref="KeyValueStoreOptions.BackupEncryptionKey"/>.</summary>
@@ -65,14 +65,15 @@ public sealed record RestoreOptions
 
     internal IEnumerable<string> Validate()
     {
-        const string Setting = "Restore:Folder";
+        const string FolderSettingName = "Restore:Folder";
         string? path = BucketUrl.PathOrNull(Folder);
-        if ((_bindingError ?? BucketUrl.Validate(Setting, Folder) ?? LocalPathValidator.FindErrorUnlessExists(Setting, path)) is { } error)
+        if ((_bindingError
+            ?? BucketUrl.Validate(FolderSettingName, Folder) ?? LocalPathValidator.FindErrorUnlessExists(FolderSettingName, path)) is { } error)
             yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";
-        foreach (string outOfRange in SettingTable<RestoreOptions>.FindErrors(this, "Restore:"))
-            yield return outOfRange;
+        foreach (string rangeError in SettingTable<RestoreOptions>.FindErrors(this, "Restore:"))
+            yield return rangeError;
         if (Revision != 0 && Time is not null)
             yield return "Restore:Revision and Restore:Time are both set. Set only one of them.";
     }

@@ -23,7 +23,7 @@ public sealed class RestorePoint
     public long Revision => _plan.Revision;
 
     /// <summary>When the file with this revision was saved.</summary>
-    public DateTimeOffset Time => _plan.LastChangeFile.Time;
+    public DateTimeOffset Time => _plan.LastChangeFile.CapturedAt;
 
     /// <inheritdoc cref="BackupRange.History"/>
     public string History => BackupFileName.Describe(_plan.History.Id);
@@ -35,7 +35,7 @@ public sealed class RestorePoint
     public string? Warning => _contentWarning is null ? _plan.Warning : $"{_plan.Warning} {_contentWarning}".TrimStart();
 
     /// <summary>The backup file that contains the state.</summary>
-    internal BackupFileName File => _plan.LastChangeFile;
+    internal BackupFileName LastChangeFile => _plan.LastChangeFile;
 
     /// <summary>Finds a state by the names of the backup files.</summary>
     /// <param name="options">The state to find.</param>
@@ -77,18 +77,18 @@ public sealed class RestorePoint
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
-        return RestoredDirectoryBuilder.Create(options, directory => Build(directory, options, revisionBump, progress));
+        return RestoredDirectoryBuilder.Create(options, directory => BuildStore(directory, options, revisionBump, progress));
     }
 
     /// <summary>Builds the member's store, and returns it open.</summary>
-    internal MvccStore Build(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
+    internal MvccStore BuildStore(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
     {
         long firstRevision = checked(_plan.NewestRevision + revisionBump);
         BackupReader reader = _reader.WithKeys(options.ReadBackupKeys());
         RestoredStoreBuilder builder = new(reader, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
         if (reader.Reporter is null && builder.Warning is { } warning)
-            BackupLog.RestoreWarning(StoreLog.Of(options), options.NodeId, _contentWarning = warning);
+            BackupLog.RestoreWarning(StoreLog.CreateLogger(options), options.NodeId, _contentWarning = warning);
         return RestoredDirectoryBuilder.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, firstRevision - store.Revision));
     }
 }

@@ -24,56 +24,56 @@ internal sealed class StoreComponents
 {
     private readonly KeyValueStoreOptions _options;
     private readonly MaintenanceScheduler _maintenance;
-    private readonly WriteAdmissionController _admission;
+    private readonly WriteAdmissionController _admissionController;
     private readonly ErasureStarter _erasureStarter;
     private LocalFileEraser? _eraser;
     private StoreMetrics? _metrics;
-    private readonly OptionalTimestamp _closingSince = new();
+    private readonly OptionalTimestamp _closeStartedAt = new();
 
     public StoreComponents(LazyRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
         (Node, Machine, _options) = (node, machine, options);
-        Rules = new StoreRequestValidator(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
+        Validator = new StoreRequestValidator(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
         Reader = new StoreReader(machine, node);
         Memory = options.DivideMemory();
         machine.Settings = CreateApplySettings();
         HistoryLimitPolicy policy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
-        _admission = new WriteAdmissionController(node, machine, spaceMonitor, policy.CanDropHistoryForWrites);
-        Proposer = new StoreProposer(node, Rules, _admission, node.CallTimeout, Memory.RequestBytes);
+        _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, policy.CanDropHistoryForWrites);
+        Proposer = new StoreProposer(node, Validator, _admissionController, node.CallTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
-        HistoryMonitor = new HistorySizeMonitor(node, Reader, policy, StoreLog.Of(options));
+        HistoryMonitor = new HistorySizeMonitor(node, Reader, policy, StoreLog.CreateLogger(options));
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backup)
             Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backup));
-        FormerMembers = new FormerMemberRecordCleaner(node, Records);
+        FormerMemberCleaner = new FormerMemberRecordCleaner(node, Records);
         _maintenance = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, options)
         {
             LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
-            OnLeaderTick = FormerMembers.Trim,
+            OnLeaderTick = FormerMemberCleaner.Trim,
         };
-        TimeProvider? leaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
-        CustomLeaseTime = leaseTime == node.Time ? null : leaseTime;
-        Leases = new StoreLeases(node, machine, Reader, Proposer, CustomLeaseTime);
-        SharedLeasePool leasePool = new(Leases, CustomLeaseTime ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
-        ExpiringWrites = new ExpiringWriteRunner(Rules, Proposer, leasePool);
+        TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
+        CustomLeaseClock = leaseClock == node.Time ? null : leaseClock;
+        Leases = new StoreLeases(node, machine, Reader, Proposer, CustomLeaseClock);
+        SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
+        ExpiringWrites = new ExpiringWriteRunner(Validator, Proposer, leasePool);
         Proposer.BeforeProposal = Leases.SweepGate.WaitIfReadsKeysAsync;
-        Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.WaiterOptions);
-        (machine.Signal.StoreReplaced, machine.Signal.Closed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
+        Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.WaiterTaskOptions);
+        (machine.Signal.OnStoreReplaced, machine.Signal.OnClosed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
         machine.Compacting += Watches.ReadBeforeCompaction;
         _maintenance.OnWitnessTick = Watches.WakeAll;
         MemberInspector inspector = new(node, machine, Reader, options, () => Status, AddFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
-        Objects = new ObjectReplicaScheduler(CreateObjectHost());
-        ObjectOperations = new ObjectOperations(Objects);
+        ObjectScheduler = new ObjectReplicaScheduler(CreateObjectHost());
+        ObjectOperations = new ObjectOperations(ObjectScheduler);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
         ErasureWaiter waiter = new(node, machine.ErasureProgress);
-        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLog.Of(options));
+        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLog.CreateLogger(options));
         Erasure = new ErasureService(node, Reader, _erasureStarter, waiter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
             SubscribeToErasures();
         node.ReceiveDatagrams(RouteDatagram);
-        node.Opened = () =>
+        node.OnOpened = () =>
         {
             _metrics = new StoreMetrics(machine, Watches, () => Leases.ExpiredCount, () => Backups?.Status, options, node.Status.NodeId);
             Leases.Start();
@@ -89,7 +89,7 @@ internal sealed class StoreComponents
 
     public KeyValueStateMachine Machine { get; }
 
-    public StoreRequestValidator Rules { get; }
+    public StoreRequestValidator Validator { get; }
 
     public StoreReader Reader { get; }
 
@@ -113,7 +113,7 @@ internal sealed class StoreComponents
 
     public StoreDiagnostics Diagnostics { get; }
 
-    public ObjectReplicaScheduler Objects { get; }
+    public ObjectReplicaScheduler ObjectScheduler { get; }
 
     public ObjectOperations ObjectOperations { get; }
 
@@ -121,7 +121,7 @@ internal sealed class StoreComponents
 
     public ErasureService Erasure { get; }
 
-    public FormerMemberRecordCleaner FormerMembers { get; }
+    public FormerMemberRecordCleaner FormerMemberCleaner { get; }
 
     /// <inheritdoc cref="KeyValueStore.Completion"/>
     public Task Completion { get; }
@@ -130,7 +130,7 @@ internal sealed class StoreComponents
     public bool CheckpointsOnClose { get; init; }
 
     /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
-    public TimeProvider? CustomLeaseTime { get; }
+    public TimeProvider? CustomLeaseClock { get; }
 
     /// <summary>
     /// Lists up to the given number of leases that this process holds for locks and elections. Null until a lock or an election is first used.
@@ -157,7 +157,7 @@ internal sealed class StoreComponents
                 StoreBytes = store?.FileBytes ?? 0,
                 StoreBytesUsed = store?.UsedBytes ?? 0,
                 HistoryWarning = HistoryMonitor.Warning,
-                WriteRefusal = _admission.RefusalReason,
+                WriteRefusal = _admissionController.RefusalReason,
                 IsRebuilding = status.IsRebuilding,
                 NotReadyReason = status.NotReadyReason,
                 WritesHaveOneCopy = status.WritesHaveOneCopy,
@@ -172,20 +172,20 @@ internal sealed class StoreComponents
     /// <inheritdoc cref="KeyValueStore.DropOldValuesAsync"/>
     public async ValueTask DropOldValuesAsync(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix, CancellationToken cancellationToken)
     {
-        Rules.CheckKey(keyPrefix);
+        Validator.CheckKey(keyPrefix);
         StoreCallDeadline deadline = Node.CallTimeout.StartDeadline();
-        RecordChange declaration = TransientValueRuleRecords.CreateAddChange(keyPrefix, valuePrefix);
-        if (await Records.GetAsync(declaration.Name, serializable: false, cancellationToken).InPlace() is null)
-            await deadline.WithDeadline(Records.ChangeAsync([declaration], cancellationToken), WriteOutcome.Unknown).InPlace();
+        RecordChange ruleChange = TransientValueRuleRecords.CreateAddChange(keyPrefix, valuePrefix);
+        if (await Records.GetAsync(ruleChange.Name, serializable: false, cancellationToken).InPlace() is null)
+            await deadline.WithDeadline(Records.ChangeAsync([ruleChange], cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
     /// <inheritdoc cref="ObjectReplicaScheduler.SnapshotBeforeStopAsync"/>
-    public Task SnapshotObjectsAsync() => Objects.SnapshotBeforeStopAsync(_options.StopTimeout / 4);
+    public Task SnapshotObjectsAsync() => ObjectScheduler.SnapshotBeforeStopAsync(_options.StopTimeout / 4);
 
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
     public async Task CloseAsync()
     {
-        _closingSince.SetOnce(_options.NodeTimeProvider);
+        _closeStartedAt.SetOnce(_options.NodeTimeProvider);
         await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveDeadlinesAsync(_options.StopTimeout / 4)).InPlace();
         await (Backups is null ? Node.StopAsync(CloseMachineAsync) : BackUpAndStopAsync(Backups)).InPlace();
     }
@@ -204,9 +204,9 @@ internal sealed class StoreComponents
         Reader = Reader,
         Proposer = Proposer,
         Signal = Machine.Signal,
-        WaiterOptions = Machine.WaiterOptions,
+        WaiterTaskOptions = Machine.WaiterTaskOptions,
         RequestTimeout = _options.RequestTimeout,
-        Logger = StoreLog.Of(_options),
+        Logger = StoreLog.CreateLogger(_options),
         KeepsOldValues = _options.Backup is not null,
         WaitUntilOpenAsync = Node.OpenOnDemandAsync,
         GetStoreBytesUsed = () => Machine.Store.UsedBytes,
@@ -218,7 +218,7 @@ internal sealed class StoreComponents
 
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
-        await DropOldValuesAsync(KeyRange.Bytes(ObjectKeyLayout.RootPrefix), ObjectValueEnvelope.TransientPrefix, CancellationToken.None).InPlace();
+        await DropOldValuesAsync(KeyRange.ToUtf8(ObjectKeyLayout.RootPrefix), ObjectValueEnvelope.TransientPrefix, CancellationToken.None).InPlace();
         if (HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes) is { } limitRecord)
             await Records.ChangeAsync([limitRecord]).InPlace();
     }
@@ -235,7 +235,7 @@ internal sealed class StoreComponents
     {
         if (Machine.Erasure.PendingRevision > 0)
         {
-            Objects.WakeAll();
+            ObjectScheduler.WakeAll();
             Backups?.RequestRound();
             _erasureStarter.Wake();
         }
@@ -247,7 +247,7 @@ internal sealed class StoreComponents
         if (DiagnosticsDatagram.HasMarker(datagram.Span))
             Diagnostics.Exchange.Receive(from, datagram);
         else if (ObjectVersionProber.IsProbeDatagram(datagram.Span))
-            Objects.Prober.Receive(from, datagram);
+            ObjectScheduler.Prober.Receive(from, datagram);
         else
             Leases.Receive(from, datagram);
     }
@@ -255,11 +255,11 @@ internal sealed class StoreComponents
     private void AddFacts(MemberFacts facts)
     {
         (facts.Objects, facts.ObjectCount) = ObjectOperations.Describe();
-        facts.Leases = GetHeldLeaseIds?.Invoke(MemberInspector.ItemsMax) ?? [];
-        if (Node.ConcreteNode?.GetDiskStatus() is { } disk)
+        facts.Leases = GetHeldLeaseIds?.Invoke(MemberInspector.ListedItemsMax) ?? [];
+        if (Node.ConcreteNode?.GetDiskStatus() is { } diskStatus)
         {
-            (facts.Flushes, facts.FlushMilliseconds) = (disk.Flushes, disk.MedianFlushTime.TotalMilliseconds);
-            facts.IsShortOfSpace = disk.IsShortOfSpace;
+            (facts.Flushes, facts.FlushMilliseconds) = (diskStatus.Flushes, diskStatus.MedianFlushTime.TotalMilliseconds);
+            facts.IsShortOfSpace = diskStatus.IsShortOfSpace;
         }
     }
 
@@ -287,7 +287,8 @@ internal sealed class StoreComponents
     }
 
     // Whether closing has exceeded the stop timeout. Never true before the node has stopped, because a caller may still be waiting for a result.
-    private bool HasCloseTimedOut() => _closingSince.Elapsed(_options.NodeTimeProvider) >= _options.StopTimeout && Node.Status.StopReason is not null;
+    private bool HasCloseTimedOut() =>
+        _closeStartedAt.Elapsed(_options.NodeTimeProvider) >= _options.StopTimeout && Node.Status.StopReason is not null;
 
     private async ValueTask CloseMachineAsync()
     {
@@ -298,7 +299,7 @@ internal sealed class StoreComponents
         _eraser?.Stop();
         Backups?.Dispose();
         _metrics?.Dispose();
-        await Machine.Readers.CloseAsync().InPlace();
+        await Machine.ReaderGate.CloseAsync().InPlace();
         Machine.Close(writesCheckpoint: CheckpointsOnClose && Node.Status.StopReason is not { Error: not RaftKvError.Stopped });
     }
 }

@@ -84,9 +84,9 @@ public static class StoreRecovery
             if (backup.CanSeek)
             {
                 // Refuse a wrong key before the directory changes. Rewind, so that the caller can use the stream again if the directory is refused.
-                long start = backup.Position;
+                long startPosition = backup.Position;
                 Decrypt().Dispose();
-                backup.Position = start;
+                backup.Position = startPosition;
             }
             // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
             ClusterRecovery.Found(options.ToNodeOptions(), directory =>
@@ -150,10 +150,11 @@ public static class StoreRecovery
     // The copy is verified as a whole before it becomes the store.
     private static void ImportBackup(Stream backup, IStorageDirectory directory)
     {
-        using StoreImporter import = new(directory);
+        using StoreImporter importer = new(directory);
         byte[] buffer = new byte[BufferBytes];
         long offset = 0;
-        for (int read = backup.ReadAtLeast(buffer, buffer.Length, false); read > 0; read = backup.ReadAtLeast(buffer, buffer.Length, false))
+        for (int bytesRead = backup.ReadAtLeast(buffer, buffer.Length, false); bytesRead > 0; bytesRead =
+            backup.ReadAtLeast(buffer, buffer.Length, false))
         {
             if (offset == 0 && buffer.AsSpan(EtcdMagicOffset).StartsWith(EtcdMagic))
             {
@@ -163,10 +164,10 @@ public static class StoreRecovery
                     WriteOutcome.NotApplied)
                 { Error = RaftKvError.Storage };
             }
-            import.Write(buffer.AsSpan(0, read));
-            offset += read;
+            importer.Write(buffer.AsSpan(0, bytesRead));
+            offset += bytesRead;
         }
-        import.Verify().Complete();
+        importer.Verify().Complete();
     }
 
     private static LogPosition ReadAppliedPosition(GroupId group, IStorageDirectory directory)

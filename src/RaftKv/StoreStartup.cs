@@ -20,14 +20,14 @@ internal static class StoreStartup
     {
         while (true)
         {
-            LogIndex committed = node.Status.Raft.Commit;
+            LogIndex commitIndex = node.Status.Raft.Commit;
             try
             {
                 await node.Recovered.WaitAsync(options.RequestTimeout, options.NodeTimeProvider, cancellationToken).InPlace();
                 return;
             }
             catch (TimeoutException) when (node.Status.Raft is { Configuration.Voters: [_] } status
-                && status.Commit == committed && status.Commit < status.Last.Index)
+                && status.Commit == commitIndex && status.Commit < status.Last.Index)
             {
                 return;
             }

@@ -50,22 +50,22 @@ internal static class Crc32C
     private static uint SumLanes<TUpdater>(uint crc, ReadOnlySpan<ulong> words)
         where TUpdater : struct, ICrcUpdater
     {
-        ReadOnlySpan<ulong> first = words[..LaneWords];
-        ReadOnlySpan<ulong> second = words.Slice(LaneWords, LaneWords);
-        ReadOnlySpan<ulong> third = words.Slice(2 * LaneWords, LaneWords);
+        ReadOnlySpan<ulong> firstLane = words[..LaneWords];
+        ReadOnlySpan<ulong> secondLane = words.Slice(LaneWords, LaneWords);
+        ReadOnlySpan<ulong> thirdLane = words.Slice(2 * LaneWords, LaneWords);
         uint secondCrc = 0;
         uint thirdCrc = 0;
-        for (int i = 0; i < first.Length && i < second.Length && i < third.Length; i++)
+        for (int i = 0; i < firstLane.Length && i < secondLane.Length && i < thirdLane.Length; i++)
         {
-            crc = TUpdater.Add(crc, first[i]);
-            secondCrc = TUpdater.Add(secondCrc, second[i]);
-            thirdCrc = TUpdater.Add(thirdCrc, third[i]);
+            crc = TUpdater.Add(crc, firstLane[i]);
+            secondCrc = TUpdater.Add(secondCrc, secondLane[i]);
+            thirdCrc = TUpdater.Add(thirdCrc, thirdLane[i]);
         }
 
-        return Shift(Shift(crc) ^ secondCrc) ^ thirdCrc;
+        return ShiftByOneLane(ShiftByOneLane(crc) ^ secondCrc) ^ thirdCrc;
     }
 
-    private static uint Shift(uint crc) =>
+    private static uint ShiftByOneLane(uint crc) =>
         LaneShiftTable[(byte)crc] ^ LaneShiftTable[256 + (byte)(crc >> 8)]
         ^ LaneShiftTable[512 + (byte)(crc >> 16)] ^ LaneShiftTable[768 + (crc >> 24)];
 

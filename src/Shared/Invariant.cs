@@ -10,14 +10,14 @@ namespace RaftKv;
 /// <remarks>This file is compiled into each assembly that needs it, so that they need no common dependency.</remarks>
 internal static class Invariant
 {
-    public static void Check([DoesNotReturnIf(false)] bool condition, [CallerArgumentExpression(nameof(condition))] string text = "")
+    public static void Check([DoesNotReturnIf(false)] bool condition, [CallerArgumentExpression(nameof(condition))] string conditionText = "")
     {
         if (!condition)
-            Throw(text);
+            Throw(conditionText);
     }
 
     [DoesNotReturn]
-    private static void Throw(string text) => throw new InvariantViolationException(text);
+    private static void Throw(string conditionText) => throw new InvariantViolationException(conditionText);
 }
 
 /// <summary>An invariant was violated, which indicates a bug. The component's owner stops the component, but the process keeps running.</summary>

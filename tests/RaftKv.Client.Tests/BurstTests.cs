@@ -21,7 +21,7 @@ public sealed class BurstTests(Homes homes)
         {
             await using LockHandle held = await client.Locks.AcquireAsync("burst", options);
             served.Add(caller);
-            Assert.InRange(await client.CountAsync(KeyRange.Prefix("burst/")), 1, 1 + WaiterConcurrencyLimiter.AdmittedMax);
+            Assert.InRange(await client.CountAsync(KeyRange.Prefix("burst/")), 1, 1 + WaiterConcurrencyLimiter.AdmittedWaitersMax);
         }));
 
         Assert.Equal(Enumerable.Range(0, 100), served);
@@ -36,7 +36,7 @@ public sealed class BurstTests(Homes homes)
         Task waiting = Task.WhenAll(Enumerable.Range(0, 149).Select(_ => client.Barriers.SignalAndWaitAsync("crowd", 150, options).AsTask()));
         await Until.True(async () => await client.CountAsync(KeyRange.Prefix("crowd/")) == 149, "all but one have arrived");
         RangeResult keys = await client.RangeAsync(KeyRange.Prefix("crowd/"));
-        Assert.InRange(keys.Items.DistinctBy(static pair => pair.Lease).Count(), 1, WaiterConcurrencyLimiter.AdmittedMax + 2);
+        Assert.InRange(keys.Items.DistinctBy(static pair => pair.Lease).Count(), 1, WaiterConcurrencyLimiter.AdmittedWaitersMax + 2);
         Assert.False(waiting.IsCompleted);
 
         await Task.WhenAll(waiting, client.Barriers.SignalAndWaitAsync("crowd", 150, options).AsTask());
@@ -51,13 +51,13 @@ public sealed class BurstTests(Homes homes)
         await Task.WhenAll(Enumerable.Range(0, 100).Select(async caller =>
         {
             await using (await client.Semaphores.AcquireAsync("slots", 3, options))
-                Assert.InRange(await client.CountAsync(KeyRange.Prefix("slots/")), 1, 3 + WaiterConcurrencyLimiter.AdmittedMax);
+                Assert.InRange(await client.CountAsync(KeyRange.Prefix("slots/")), 1, 3 + WaiterConcurrencyLimiter.AdmittedWaitersMax);
         }));
         await Task.WhenAll(Enumerable.Range(0, 100).Select(async caller =>
         {
             await foreach (Leadership _ in client.Elections.LeadAsync("candidates", default, options))
             {
-                Assert.InRange(await client.CountAsync(KeyRange.Prefix("candidates/")), 1, 1 + WaiterConcurrencyLimiter.AdmittedMax);
+                Assert.InRange(await client.CountAsync(KeyRange.Prefix("candidates/")), 1, 1 + WaiterConcurrencyLimiter.AdmittedWaitersMax);
                 break;
             }
         }));

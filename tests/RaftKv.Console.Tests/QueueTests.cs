@@ -21,7 +21,7 @@ public sealed class QueueTests
         TakeOptions once = new() { AttemptsMax = 1, TimeToLive = TimeSpan.FromHours(1) };
         foreach (string value in (string[])["a", "b"])
         {
-            await host.Store.Queues.EnqueueAsync("shop/mails", KeyRange.Bytes(value));
+            await host.Store.Queues.EnqueueAsync("shop/mails", KeyRange.ToUtf8(value));
             await (await host.Store.Queues.TakeAsync("shop/mails", once))!.AbandonAsync(reason: "No route.");
         }
 

@@ -43,7 +43,7 @@ internal static class Draw
     private static string Insert(string source, IEnumerable<(int Id, Mutation Mutation)> mutants)
     {
         // Where several guards start at one position, the guard of the longest node must come first.
-        List<(int Position, int Order, string Text)> insertions = [];
+        List<(int Position, int SubRevision, string Text)> insertions = [];
         foreach ((int id, Mutation mutation) in mutants)
         {
             (string before, string after) = mutation.Guard(id);
@@ -52,7 +52,7 @@ internal static class Draw
         }
 
         StringBuilder text = new(source);
-        foreach ((int position, _, string inserted) in insertions.OrderByDescending(each => (each.Position, each.Order)))
+        foreach ((int position, _, string inserted) in insertions.OrderByDescending(each => (each.Position, each.SubRevision)))
             text.Insert(position, inserted);
         return text.ToString();
     }

@@ -45,7 +45,7 @@ public static class StoreSimulation
         if (scenario.Steps.Any(static step => step.Words == "witness"))
             return scenario;
         // The first build has no leases, which nearly all of these workloads need.
-        if (!isLong && scenario.Build == SimulatedBuilds.First)
+        if (!isLong && scenario.Build == SimulatedBuilds.FirstBuild)
             return scenario;
         bool isForQuota = !isLong && !random.Chance(ApplicationShare);
         if (isForQuota && (scenario.RequiresProgress || !random.Chance(QuotaShare)))

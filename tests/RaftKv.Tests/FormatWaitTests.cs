@@ -20,7 +20,7 @@ public sealed class FormatWaitTests
             {
                 Seed = 1,
                 Members = 1,
-                Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
+                Formats = SimulatedBuilds.Formats(SimulatedBuilds.LastBuild, 1, SimulatedBuilds.KeyValueFormatMax),
                 OpenMachine = static (_, directory) =>
                     new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
             });

@@ -199,7 +199,7 @@ public sealed class KeyValueStateMachineTests
 
         Assert.Throws<ObjectDisposedException>(() => machine.OpenSlice(default, format: 1));
 
-        Assert.True(machine.Readers.CloseAsync().IsCompleted);
+        Assert.True(machine.ReaderGate.CloseAsync().IsCompleted);
     }
 
     // As the machine says that it keeps no commands, their memory is another's afterwards.
@@ -229,7 +229,7 @@ public sealed class KeyValueStateMachineTests
             int limit = random.Next(4);
             bool keysOnly = random.Chance(0.3);
             RangeResult found = MvccQueries.ToResult(snapshot.Range(
-                MvccQueries.Range(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })), snapshot.Revision);
+                MvccQueries.CreateRangeQuery(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })), snapshot.Revision);
             Assert.Equal(Text.Of(model.Range(keys, revision, limit, keysOnly)), Text.Of(found));
         }
     }

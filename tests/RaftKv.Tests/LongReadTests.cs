@@ -30,7 +30,8 @@ public sealed class LongReadTests
         KeyValueStore leader = trio.Stores[await trio.UntilLeaderAsync()];
         // The writer would read an earlier value from the disk too, to pack it.
         await Until.True(
-            () => trio.Stores.All(store => store.Objects.Node.Status.ActiveFormat.Machine == MachineFormat.Newest), "the newest format is active");
+            () => trio.Stores.All(store => store.ObjectHostServices.Node.Status.ActiveFormat.Machine == MachineFormat.Newest),
+            "the newest format is active");
         byte[] value = [.. slow, .. Incompressible.Bytes(CacheBytes)];
         await trio.UntilReachedAsync((await leader.PutAsync("large"u8.ToArray(), value)).Revision);
         // Only now, because a follower that lags gets the value from the leader's log file.

@@ -182,7 +182,7 @@ public sealed class StoreRecoveryTests
         using MemoryStream backup = new();
         await using KeyValueStore store = await OpenAsync(Path.Combine(folder.Path, "old"), "orders");
         // Until then a backup has free pages, whose damage does no harm.
-        await Until.True(() => store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Seventh, "the format is active");
+        await Until.True(() => store.ObjectHostServices.Node.Status.ActiveFormat.Machine >= MachineFormat.Seventh, "the format is active");
         for (int i = 0; i < 30; i++)
             await store.PutAsync($"k{i % 10}", $"{i}", cancellationToken: Cancel);
         await store.BackupAsync(backup, cancellationToken: Cancel);

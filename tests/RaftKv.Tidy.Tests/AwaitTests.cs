@@ -51,7 +51,7 @@ public sealed class AwaitTests
     [InlineData("Task.WaitAny(tasks)", true)]
     [InlineData("scheduler.BlockUntilCompleted(task)", true)]
     [InlineData("task.IsCompletedSuccessfully ? task.Result : 0", false)]
-    [InlineData("await _threads.Wait(task)", false)]
+    [InlineData("await _jobRunner.Wait(task)", false)]
     public void The_check_recognizes_blocking_waits(string expression, bool isBlocking) =>
         Assert.Equal(isBlocking, Parse($"_ = {expression};", "").Any(IsBlocking));
 
@@ -67,7 +67,7 @@ public sealed class AwaitTests
     {
         "GetResult" or "WaitAll" or "WaitAny" or "BlockUntilCompleted" => access.Parent is InvocationExpressionSyntax,
         "Wait" => access.Parent is InvocationExpressionSyntax { Parent: not AwaitExpressionSyntax }
-            && access.Expression.ToString() is not ("Monitor" or "_threads"),
+            && access.Expression.ToString() is not ("Monitor" or "_jobRunner"),
         "Result" => access.Parent is not InvocationExpressionSyntax
             && access.FirstAncestorOrSelf<ConditionalExpressionSyntax>()?.Condition.ToString() != $"{access.Expression}.IsCompletedSuccessfully",
         _ => false,

@@ -15,25 +15,25 @@ namespace RaftKv.Cli.Clusters;
 /// </summary>
 internal sealed class ClusterConnectionOptions
 {
-    private readonly IDictionary _variables;
+    private readonly IDictionary _environmentVariables;
     private readonly ServerConnectionOptions _serverOptions;
-    private readonly Option<string> _format = ToolOutput.FormatOption();
+    private readonly Option<string> _formatOption = ToolOutput.FormatOption();
 
-    private readonly Option<string?> _peers = new("--peers")
+    private readonly Option<string?> _peersOption = new("--peers")
     {
         Description = "applications: members' peer addresses (host:port, or the URL of an HTTP port), separated by commas; one is enough",
     };
 
-    private readonly Option<string?> _clusterId = new("--cluster-id") { Description = "applications: their ClusterId, if they set one" };
-    private readonly Option<string?> _secretFile = new("--secret-file") { Description = "applications: a file with their SharedSecret" };
-    private readonly Option<string?> _secret = new("--secret")
+    private readonly Option<string?> _clusterIdOption = new("--cluster-id") { Description = "applications: their ClusterId, if they set one" };
+    private readonly Option<string?> _secretFileOption = new("--secret-file") { Description = "applications: a file with their SharedSecret" };
+    private readonly Option<string?> _secretOption = new("--secret")
     {
         Description = "applications: the SharedSecret as text; other users can see it, so prefer RAFTKV_SECRET",
     };
 
     public ClusterConnectionOptions(IDictionary variables)
     {
-        _variables = variables;
+        _environmentVariables = variables;
         _serverOptions = new ServerConnectionOptions(variables);
     }
 
@@ -53,33 +53,33 @@ internal sealed class ClusterConnectionOptions
     /// <inheritdoc cref="Bind"/>
     public Command BindWithExitCode(Command command, ActionWithExitCode action)
     {
-        foreach (Option option in (Option[])[_format, _peers, _clusterId, _secretFile, _secret])
+        foreach (Option option in (Option[])[_formatOption, _peersOption, _clusterIdOption, _secretFileOption, _secretOption])
             command.Options.Add(option);
         _serverOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using IClusterAdmin cluster = Connect(parsed);
-            return await action(cluster, parsed, parsed.GetValue(_format)!, cancellationToken).ConfigureAwait(false);
+            return await action(cluster, parsed, parsed.GetValue(_formatOption)!, cancellationToken).ConfigureAwait(false);
         });
         return command;
     }
 
     private IClusterAdmin Connect(ParseResult parsed)
     {
-        if (_serverOptions.HasEndpoints(parsed) && parsed.GetValue(_peers) is not null)
+        if (_serverOptions.HasEndpoints(parsed) && parsed.GetValue(_peersOption) is not null)
             throw new IOException("Give --peers for an application or --endpoints for servers, not both.");
-        if (_serverOptions.HasEndpoints(parsed) || ReadOption(parsed, _peers) is not { } peers)
-            return new ServerClusterAdmin(_serverOptions.Urls(parsed), _serverOptions.Credentials(parsed));
+        if (_serverOptions.HasEndpoints(parsed) || ReadOption(parsed, _peersOption) is not { } peers)
+            return new ServerClusterAdmin(_serverOptions.ReadUrls(parsed), _serverOptions.ReadCredentials(parsed));
         string[] peerList = peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         EndPoint[] addresses = [.. peerList.Select(ParseAddress)];
-        string clusterId = ReadOption(parsed, _clusterId) ?? ReadVariable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId;
+        string clusterId = ReadOption(parsed, _clusterIdOption) ?? ReadVariable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId;
         OperatorAccess access = new()
         {
             ClusterId = clusterId,
             // All members of a cluster use the same transport, so one URL selects HTTP for all.
             Connections = peerList.Any(peer => UrlOf(peer) is not null) ? new HttpPortConnectionProvider(clusterId) : null,
             SharedSecret = ReadSecret(parsed),
-            Certificates = LoadCertificates(_serverOptions.Credentials(parsed)),
+            Certificates = LoadCertificates(_serverOptions.ReadCredentials(parsed)),
         };
         if (access is { SharedSecret: null, Certificates: null })
         {
@@ -92,18 +92,19 @@ internal sealed class ClusterConnectionOptions
 
     // The command line takes precedence over all environment variables. RaftKv__SharedSecret is the application's own setting: reading it last lets
     // the tool work in a shell in the application's container.
-    private string? ReadSecret(ParseResult parsed) => parsed.GetValue(_secret) ?? ReadSecretFile(parsed.GetValue(_secretFile))
-        ?? ReadVariableFor(_secret) ?? ReadSecretFile(ReadVariableFor(_secretFile)) ?? ReadVariable("RaftKv__SharedSecret");
+    private string? ReadSecret(ParseResult parsed) => parsed.GetValue(_secretOption) ?? ReadSecretFile(parsed.GetValue(_secretFileOption))
+        ?? ReadVariableFor(_secretOption) ?? ReadSecretFile(ReadVariableFor(_secretFileOption)) ?? ReadVariable("RaftKv__SharedSecret");
 
     private static string? ReadSecretFile(string? file) => file is null ? null
         : File.ReadAllText(SecretFileValidator.RequireExists("--secret-file", file)) is var secret && secret.TrimEnd('\r', '\n').Length > 0 ? secret
         : throw new IOException($"{file} is empty, but must contain the members' SharedSecret.");
 
-    private static PemCertificateSource? LoadCertificates(EtcdCredentials files) => files switch
+    private static PemCertificateSource? LoadCertificates(EtcdCredentials credentials) => credentials switch
     {
         { CertificateFile: null, TrustedRootsFile: null } => null,
         // Accept a certificate that names no cluster, because the members decide whether it must. One that names another cluster is still rejected.
-        { CertificateFile: { } certificate, TrustedRootsFile: { } roots } => new(certificate, files.KeyFile ?? certificate, roots)
+        { CertificateFile: { } certificateFile, TrustedRootsFile: { } trustedRootsFile } => new(
+            certificateFile, credentials.KeyFile ?? certificateFile, trustedRootsFile)
         {
             AcceptsUnnamed = true,
         },
@@ -127,5 +128,5 @@ internal sealed class ClusterConnectionOptions
 
     private string? ReadVariableFor(Option option) => _serverOptions.ReadVariableFor(option);
 
-    private string? ReadVariable(string name) => _variables[name] is string { Length: > 0 } value ? value : null;
+    private string? ReadVariable(string name) => _environmentVariables[name] is string { Length: > 0 } value ? value : null;
 }

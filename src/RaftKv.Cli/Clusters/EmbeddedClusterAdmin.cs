@@ -19,17 +19,17 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     {
         List<StatusResponse> responses = await QueryAllAsync(cancellationToken).ConfigureAwait(false);
         foreach (StatusResponse response in responses.Where(response => response.Status is not null))
-            _reachableMembers[FormatId(response.Status!.Member)] = response.Member;
-        IReadOnlyList<MemberEntry> entries = MostAuthoritative(responses)?.Status!.Members ?? [];
+            _reachableMembers[FormatId(response.Status!.Member)] = response.Client;
+        IReadOnlyList<MemberEntry> entries = FindMostAuthoritative(responses)?.Status!.Members ?? [];
         List<MemberStatusRow> rows = [];
         foreach (MemberEntry entry in entries)
         {
-            StatusResponse? byId = responses.Find(response => response.Status?.Member == entry.Member);
-            StatusResponse? byAddress = responses.Find(response => response.Address == entry.Address);
-            MemberStatusRow row = byId is not null
-                ? Describe(byId, entry)
-                : new MemberStatusRow(entry.Address ?? "") { Failure = byAddress?.Failure ?? MemberMissingError(byAddress) };
-            rows.Add(row with { MembershipEntry = Describe(entry) with { Zone = byId?.Status!.Zone }, Lag = entry.Lag });
+            StatusResponse? responseById = responses.Find(response => response.Status?.Member == entry.Member);
+            StatusResponse? responseByAddress = responses.Find(response => response.Address == entry.Address);
+            MemberStatusRow row = responseById is not null
+                ? Describe(responseById, entry)
+                : new MemberStatusRow(entry.Address ?? "") { Failure = responseByAddress?.Failure ?? MemberMissingError(responseByAddress) };
+            rows.Add(row with { MembershipEntry = Describe(entry) with { Zone = responseById?.Status!.Zone }, Lag = entry.Lag });
         }
         // Also list nodes that respond but are not members. Omit unreachable addresses that belong to no member, because they may just be unused.
         rows.AddRange(responses.Where(response => response.Status is { } status && entries.All(entry => entry.Member != status.Member))
@@ -51,8 +51,8 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
 
     public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken)
     {
-        bool isNew = change.Action is MembershipAction.Add or MembershipAction.AddLearner or MembershipAction.Replace;
-        if (isNew && change.Member == 0)
+        bool addsMember = change.Action is MembershipAction.Add or MembershipAction.AddLearner or MembershipAction.Replace;
+        if (addsMember && change.Member == 0)
         {
             throw new IOException(
                 "--id is missing. Give the new member a NodeId that the cluster has never used. If the application uses Peers, skip this command and "
@@ -62,11 +62,11 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         // Send the removal to another member, because the removed one may stop before it responds.
         if (change.Action == MembershipAction.Remove && _chosenResponse!.Status!.Member == change.Member)
         {
-            List<StatusResponse> all = await QueryAllAsync(cancellationToken).ConfigureAwait(false);
-            member = all.Find(other => other.Status is { Leader: not null } status && status.Member != change.Member)?.Member ?? member;
+            List<StatusResponse> responses = await QueryAllAsync(cancellationToken).ConfigureAwait(false);
+            member = responses.Find(other => other.Status is { Leader: not null } status && status.Member != change.Member)?.Client ?? member;
         }
         await member.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
-        return isNew ? (FormatId(change.Member), $"Start it with an empty directory, NodeId {change.Member} and JoinsExisting.") : null;
+        return addsMember ? (FormatId(change.Member), $"Start it with an empty directory, NodeId {change.Member} and JoinsExisting.") : null;
     }
 
     public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken) =>
@@ -116,20 +116,20 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
 
     public async Task<WorkResponse> RunWorkOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
-        StatusResponse first = await ChooseMemberAsync(cancellationToken).ConfigureAwait(false);
-        Queue<StatusResponse>? others = null;
-        for (StatusResponse? next = first; ;)
+        StatusResponse firstMember = await ChooseMemberAsync(cancellationToken).ConfigureAwait(false);
+        Queue<StatusResponse>? otherMembers = null;
+        for (StatusResponse? nextMember = firstMember; ;)
         {
             try
             {
-                return await next.Member.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false);
+                return await nextMember.Client.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false);
             }
             catch (RaftKvException unsupported) when (unsupported is { Error: RaftKvError.FormatNotSpoken, Outcome: WriteOutcome.NotApplied })
             {
                 // During a rollout, only the upgraded members know the operation.
-                others ??= new((await QueryAllAsync(cancellationToken).ConfigureAwait(false))
-                    .Where(other => other.Status is { Leader: not null } status && status.Member != first.Status!.Member));
-                if (!others.TryDequeue(out next))
+                otherMembers ??= new((await QueryAllAsync(cancellationToken).ConfigureAwait(false))
+                    .Where(other => other.Status is { Leader: not null } status && status.Member != firstMember.Status!.Member));
+                if (!otherMembers.TryDequeue(out nextMember))
                     throw;
             }
         }
@@ -138,9 +138,9 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     private async Task<MemberAdminClient> GetAnyMemberAsync(CancellationToken cancellationToken) =>
-        (await ChooseMemberAsync(cancellationToken).ConfigureAwait(false)).Member;
+        (await ChooseMemberAsync(cancellationToken).ConfigureAwait(false)).Client;
 
-    // Chooses the first ready member that responds, so that an unreachable one causes no delay. If none is ready, uses MostAuthoritative.
+    // Chooses the first ready member that responds, so that an unreachable one causes no delay. If none is ready, uses FindMostAuthoritative.
     private async Task<StatusResponse> ChooseMemberAsync(CancellationToken cancellationToken)
     {
         if (_chosenResponse is not null)
@@ -154,7 +154,8 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
                 return _chosenResponse = responses[^1];
         }
         await QueryRemainingAsync(responses, cancellationToken).ConfigureAwait(false);
-        return _chosenResponse = MostAuthoritative(responses) ?? throw MemberErrorAggregator.Combine(responses.Select(response => response.Failure!));
+        return _chosenResponse = FindMostAuthoritative(responses)
+            ?? throw MemberErrorAggregator.Combine(responses.Select(response => response.Failure!));
     }
 
     private async Task<List<StatusResponse>> QueryAllAsync(CancellationToken cancellationToken)
@@ -170,7 +171,7 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     private async Task QueryRemainingAsync(List<StatusResponse> responses, CancellationToken cancellationToken)
     {
         List<Task<StatusResponse>> queries = [];
-        foreach (MemberEntry entry in MostAuthoritative(responses)?.Status!.Members ?? [])
+        foreach (MemberEntry entry in FindMostAuthoritative(responses)?.Status!.Members ?? [])
         {
             if (!responses.Exists(response => response.Status?.Member == entry.Member || response.Address == entry.Address)
                 && MemberEndPoint.TryParse(entry.Address ?? "", out EndPoint? address))
@@ -195,7 +196,7 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     }
 
     // The most authoritative response: preferably from the latest leader, otherwise from the member that has applied the most.
-    private static StatusResponse? MostAuthoritative(List<StatusResponse> responses) => responses.Where(response => response.Status is not null)
+    private static StatusResponse? FindMostAuthoritative(List<StatusResponse> responses) => responses.Where(response => response.Status is not null)
         .MaxBy(response => (response.Status!.Leader is not null, response.Status.Term, response.Status.Role == Role.Leader, response.Status.Applied));
 
     private static ListedMember Describe(MemberEntry entry) => ListedMember.Of(entry, FormatId(entry.Member));
@@ -208,9 +209,9 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         return new MemberStatusRow(entry?.Address ?? response.Address)
         {
             Id = FormatId(status.Member),
-            Cluster = status.ClusterId,
+            ClusterId = status.ClusterId,
             Role = entry is not null ? Describe(entry).RoleText(status.Role) : status.Role == Role.Leader ? "leader" : "no member",
-            Leader = status.Leader is { } leader ? FormatId(leader) : null,
+            LeaderId = status.Leader is { } leader ? FormatId(leader) : null,
             Term = status.Term,
             AppliedIndex = status.Applied,
             Revision = status.Revision,
@@ -222,15 +223,15 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         };
     }
 
-    private static RaftKvException MemberMissingError(StatusResponse? byAddress) =>
-        new(byAddress is null ? "The cluster has no address for this "
-            + "member." : $"Member {byAddress.Status!.Member} responds at this member's address, so the address is probably outdated.",
+    private static RaftKvException MemberMissingError(StatusResponse? responseByAddress) =>
+        new(responseByAddress is null ? "The cluster has no address for this "
+            + "member." : $"Member {responseByAddress.Status!.Member} responds at this member's address, so the address is probably outdated.",
                 WriteOutcome.NotApplied);
 
-    private static string FormatId(long member) => member.ToString(CultureInfo.InvariantCulture);
+    private static string FormatId(long memberId) => memberId.ToString(CultureInfo.InvariantCulture);
 
-    private sealed record StatusResponse(MemberAdminClient Member, MemberStatus? Status, RaftKvException? Failure)
+    private sealed record StatusResponse(MemberAdminClient Client, MemberStatus? Status, RaftKvException? Failure)
     {
-        public string Address => MemberEndPoint.Format(Member.Address);
+        public string Address => MemberEndPoint.Format(Client.Address);
     }
 }

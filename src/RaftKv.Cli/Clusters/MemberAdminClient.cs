@@ -35,8 +35,8 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
         WriteAsync(new(OperatorRequest.ChangeMembers) { Order = change }, cancellationToken);
 
     /// <inheritdoc cref="StoreOperations.MoveLeaderAsync"/>
-    public Task MoveLeaderAsync(long member, CancellationToken cancellationToken) =>
-        WriteAsync(new(OperatorRequest.MoveLeader) { Member = member }, cancellationToken);
+    public Task MoveLeaderAsync(long memberId, CancellationToken cancellationToken) =>
+        WriteAsync(new(OperatorRequest.MoveLeader) { Member = memberId }, cancellationToken);
 
     /// <inheritdoc cref="StoreOperations.DisarmAsync"/>
     public async Task<IReadOnlyList<AlarmKind>> DisarmAlarmsAsync(CancellationToken cancellationToken) =>
@@ -98,8 +98,8 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
         (await WriteAsync(new(OperatorRequest.Erase) { Force = isForced }, cancellationToken).ConfigureAwait(false)).Erasure!;
 
     /// <inheritdoc cref="IClusterAdmin.DismissFormerMembersAsync"/>
-    public async Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) =>
-        (await WriteAsync(new(OperatorRequest.DismissFormerMembers) { Members = members }, cancellationToken).ConfigureAwait(false)).Erasure!;
+    public async Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken) =>
+        (await WriteAsync(new(OperatorRequest.DismissFormerMembers) { Members = memberIds }, cancellationToken).ConfigureAwait(false)).Erasure!;
 
     /// <inheritdoc cref="IClusterAdmin.GetErasureStatusAsync"/>
     public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
@@ -113,16 +113,16 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
     public async Task<BackupResult> BackupAsync(
         Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        (long bytesWritten, long total) = (0, 0);
+        (long bytesWritten, long totalBytes) = (0, 0);
         void OnChunk(ReadOnlyMemory<byte> chunk)
         {
             destination.Write(chunk.Span);
             bytesWritten += chunk.Length;
-            progress(bytesWritten, Math.Max(total, bytesWritten + 1));
+            progress(bytesWritten, Math.Max(totalBytes, bytesWritten + 1));
         }
         OperatorRequest request = new(OperatorRequest.Backup) { Serializable = serializable };
         OperatorResponse finalResponse =
-            await RunAsync(request, WriteOutcome.NotApplied, head => total = head.Count, OnChunk, cancellationToken).ConfigureAwait(false);
+            await RunAsync(request, WriteOutcome.NotApplied, head => totalBytes = head.Count, OnChunk, cancellationToken).ConfigureAwait(false);
         progress(bytesWritten, bytesWritten);
         return new BackupResult { Revision = finalResponse.Revision, Bytes = bytesWritten };
     }
@@ -159,7 +159,7 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
         {
             TimeSpan timeout = request.Operation == OperatorRequest.Status ? StatusTimeout : RequestTimeout;
             using IOperatorConnection connection = access.Connect(address, timeout, cancellationToken);
-            byte[] message = Exchange(connection, JsonSerializer.SerializeToUtf8Bytes(request, OperatorJson.Default.OperatorRequest));
+            byte[] message = Exchange(connection, JsonSerializer.SerializeToUtf8Bytes(request, OperatorJsonContext.Default.OperatorRequest));
             for (; ; message = Exchange(connection, null))
             {
                 if (message is [OperatorResponse.ChunkMarker, ..])
@@ -167,7 +167,7 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
                     onChunk?.Invoke(message.AsMemory(1));
                     continue;
                 }
-                OperatorResponse response = JsonSerializer.Deserialize(message, OperatorJson.Default.OperatorResponse)!;
+                OperatorResponse response = JsonSerializer.Deserialize(message, OperatorJsonContext.Default.OperatorResponse)!;
                 if (response.Failure is { } failure)
                     throw new RaftKvException(failure.Message, failure.Outcome) { Error = failure.Error };
                 if (!response.More)

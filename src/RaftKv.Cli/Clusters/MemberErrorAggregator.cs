@@ -6,9 +6,12 @@ internal static class MemberErrorAggregator
     /// <summary>Prefers a refusal to a timeout, because a refusal is more informative and usually the same for all members.</summary>
     public static RaftKvException Combine(IEnumerable<RaftKvException> failures)
     {
-        RaftKvException[] all = [.. failures];
-        return Array.Find(all, IsRefusal)
-            ?? new RaftKvException(string.Join(' ', all.Select(failure => failure.Message)), WriteOutcome.NotApplied) { Error = RaftKvError.Timeout };
+        RaftKvException[] allFailures = [.. failures];
+        return Array.Find(allFailures, IsRefusal)
+            ?? new RaftKvException(string.Join(' ', allFailures.Select(failure => failure.Message)), WriteOutcome.NotApplied)
+            {
+                Error = RaftKvError.Timeout,
+            };
     }
 
     private static bool IsRefusal(RaftKvException failure) =>

@@ -16,13 +16,13 @@ internal sealed record MemberStatusRow(string Address)
     public string Id { get => field ?? MembershipEntry?.Name ?? ""; init; }
 
     /// <summary>The name or ID of the member's cluster.</summary>
-    public string Cluster { get; init; } = "";
+    public string ClusterId { get; init; } = "";
 
     /// <summary>The role in lowercase: leader, follower, candidate, learner, joining or witness.</summary>
     public string Role { get; init; } = "";
 
     /// <summary>The ID of the leader that the member knows, or null.</summary>
-    public string? Leader { get; init; }
+    public string? LeaderId { get; init; }
 
     public long Term { get; init; }
 
@@ -47,5 +47,5 @@ internal sealed record MemberStatusRow(string Address)
     /// <summary>The member's errors, such as active alarms.</summary>
     public IReadOnlyList<string> Errors { get; init; } = [];
 
-    public bool IsLeader => Failure is null && Leader == Id;
+    public bool IsLeader => Failure is null && LeaderId == Id;
 }

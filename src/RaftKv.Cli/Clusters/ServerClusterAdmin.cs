@@ -30,19 +30,24 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
 
     public async Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken)
     {
-        IReadOnlyList<MemberStatusRow> polled = await PollStatusesAsync(cancellationToken).ConfigureAwait(false);
-        if (polled.Where(row => row.Failure is null).MaxBy(row => (row.Role != "learner", row.Term, row.IsLeader)) is not { } best)
-            return polled;
+        IReadOnlyList<MemberStatusRow> polledRows = await PollStatusesAsync(cancellationToken).ConfigureAwait(false);
+        if (polledRows.Where(row => row.Failure is null)
+            .MaxBy(row => (row.Role != "learner", row.Term, row.IsLeader)) is not { } mostAuthoritativeRow)
+            return polledRows;
         IReadOnlyList<ClusterMember> members =
-            await ClientFor(best.Address).Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false);
-        MemberStatusRow[] all = await Task.WhenAll(
-            members.Select(member => FindMemberStatusAsync(member, polled, cancellationToken))).ConfigureAwait(false);
-        long? leaderApplied = all.Where(row => row.IsLeader).MaxBy(row => row.Term)?.AppliedIndex;
+            await ClientFor(mostAuthoritativeRow.Address).Administration.ListMembersAsync(serializable: true, cancellationToken)
+                .ConfigureAwait(false);
+        MemberStatusRow[] statusRows = await Task.WhenAll(
+            members.Select(member => FindMemberStatusAsync(member, polledRows, cancellationToken))).ConfigureAwait(false);
+        long? leaderAppliedIndex = statusRows.Where(row => row.IsLeader).MaxBy(row => row.Term)?.AppliedIndex;
         return
         [
-            .. all.Select(
-                row => row.Failure is null && leaderApplied is { } applied ? row with { Lag = Math.Max(0, applied - row.AppliedIndex) } : row),
-            .. polled.Where(row => row.Failure is null && all.All(member => member.Id != row.Id)).Select(row => row with { Role = "no member" }),
+            .. statusRows.Select(
+                row => row.Failure is null && leaderAppliedIndex is { } leaderIndex
+                    ? row with { Lag = Math.Max(0, leaderIndex - row.AppliedIndex) }
+                    : row),
+            .. polledRows.Where(row => row.Failure is null && statusRows.All(member => member.Id != row.Id)).Select(
+                row => row with { Role = "no member" }),
         ];
     }
 
@@ -86,8 +91,8 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
 
     public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken)
     {
-        IReadOnlyList<MemberStatusRow> all = await GetStatusesAsync(cancellationToken).ConfigureAwait(false);
-        MemberStatusRow leader = all.Where(row => row.IsLeader).MaxBy(row => row.Term)
+        IReadOnlyList<MemberStatusRow> statusRows = await GetStatusesAsync(cancellationToken).ConfigureAwait(false);
+        MemberStatusRow leader = statusRows.Where(row => row.IsLeader).MaxBy(row => row.Term)
             ?? throw new IOException("The leader is unreachable, and only the leader can transfer leadership. If the cluster has a leader, "
                 + "add its address to --endpoints.");
         await ClientFor(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Id), cancellationToken).ConfigureAwait(false);
@@ -157,27 +162,27 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     private async Task<(string Id, string Next)> AddAsync(string url, bool isLearner, CancellationToken cancellationToken)
     {
         // List the members first. After the change, an etcd cluster may have no quorum until the new member runs.
-        IReadOnlyList<ClusterMember> others = await ClusterClient.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        ClusterMember added = await ClusterClient.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
-        IEnumerable<string> peerEntries = others.SelectMany(
+        IReadOnlyList<ClusterMember> existingMembers = await ClusterClient.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+        ClusterMember addedMember = await ClusterClient.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
+        IEnumerable<string> peerEntries = existingMembers.SelectMany(
             other => other.PeerUrls.Select(peerUrl => $"{(other.Name.Length > 0 ? other.Name : FormatId(other.Id))}={peerUrl}"));
-        return (FormatId(added.Id), "Start it with an empty directory, a unique NAME and --name=NAME --initial-cluster-state=existing "
+        return (FormatId(addedMember.Id), "Start it with an empty directory, a unique NAME and --name=NAME --initial-cluster-state=existing "
             + $"--initial-advertise-peer-urls={url} --initial-cluster={string.Join(',', peerEntries)},NAME={url}");
     }
 
     private async Task<MemberStatusRow> FindMemberStatusAsync(
-        ClusterMember member, IReadOnlyList<MemberStatusRow> polled, CancellationToken cancellationToken)
+        ClusterMember member, IReadOnlyList<MemberStatusRow> polledRows, CancellationToken cancellationToken)
     {
-        ListedMember info = Describe(member);
+        ListedMember listedMember = Describe(member);
         // If any given endpoint uses TLS, never send the password over a connection without TLS.
         bool needsTls = endpoints.Any(IsSecure);
-        MemberStatusRow? row = polled.FirstOrDefault(row => row.Id == info.Name);
+        MemberStatusRow? row = polledRows.FirstOrDefault(row => row.Id == listedMember.Name);
         foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
         {
             if (row is { Failure: null })
                 break;
-            row = polled.FirstOrDefault(row => row.Address == url) ?? await QueryAsync(url, cancellationToken).ConfigureAwait(false);
-            if (row.Failure is null && row.Id != info.Name)
+            row = polledRows.FirstOrDefault(row => row.Address == url) ?? await QueryAsync(url, cancellationToken).ConfigureAwait(false);
+            if (row.Failure is null && row.Id != listedMember.Name)
             {
                 row = UnreachableRow(
                     url, $"Member {row.Id} responds at the URL that this member advertises; add this member's own URL to --endpoints.");
@@ -185,7 +190,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         }
         row ??= UnreachableRow("", member.ClientUrls.Count == 0 ? "It has not started." : "The member advertises no URL with the scheme of "
             + "--endpoints; add its URL to --endpoints.");
-        return row with { MembershipEntry = info };
+        return row with { MembershipEntry = listedMember };
     }
 
     private async Task<MemberStatusRow> QueryAsync(string url, CancellationToken cancellationToken)
@@ -194,9 +199,9 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         return status.Failure is not null ? new MemberStatusRow(url) { Failure = status.Failure } : new MemberStatusRow(url)
         {
             Id = FormatId(status.MemberId),
-            Cluster = FormatId(status.ClusterId),
+            ClusterId = FormatId(status.ClusterId),
             Role = status.LeaderId == status.MemberId ? "leader" : status.IsLearner ? "learner" : "follower",
-            Leader = status.LeaderId == 0 ? null : FormatId(status.LeaderId),
+            LeaderId = status.LeaderId == 0 ? null : FormatId(status.LeaderId),
             Term = (long)status.Term,
             AppliedIndex = (long)status.Applied,
             Revision = status.Revision,
@@ -209,7 +214,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     private RaftKvClient ClientFor(string url)
     {
         lock (_memberClients)
-            return _memberClients.TryGetValue(url, out RaftKvClient? known) ? known : _memberClients[url] = Connect(url, StatusTimeout);
+            return _memberClients.TryGetValue(url, out RaftKvClient? cachedClient) ? cachedClient : _memberClients[url] = Connect(url, StatusTimeout);
     }
 
     private RaftKvClient Connect(string urls, TimeSpan timeout, string? command = null) => new(new RaftKvClientOptions
@@ -220,7 +225,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         EndPoints = urls,
         TrustedCaFile = credentials.TrustedRootsFile,
         CertificateFile = credentials.CertificateFile,
-        KeyFile = credentials.CertificateFile is { } certificate ? credentials.KeyFile ?? certificate : null,
+        KeyFile = credentials.CertificateFile is { } certificateFile ? credentials.KeyFile ?? certificateFile : null,
         User = credentials.User,
         Password = credentials.User is null ? null : credentials.Password,
         RequestTimeout = timeout,

@@ -67,19 +67,19 @@ internal sealed class ExtractedBackupFile : IDisposable
         using DecryptingStream content = new(file, EncryptedBackupFormat.StandaloneBackupName, keys, displayName);
         if (content.KeyId != 0)
             return Copy(allowPartial, content.CopyTo);
-        Span<byte> start = stackalloc byte[UnencryptedChainMagic.Length];
-        return start[..content.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(UnencryptedChainMagic)
+        Span<byte> leadingBytes = stackalloc byte[UnencryptedChainMagic.Length];
+        return leadingBytes[..content.ReadAtLeast(leadingBytes, leadingBytes.Length, throwOnEndOfStream: false)].SequenceEqual(UnencryptedChainMagic)
             ? throw new IOException($"{displayName} was renamed. {OriginalNameHint}")
             : null;
     }
 
-    private static ExtractedBackupFile Copy(bool allowPartial, Action<Stream> fill)
+    private static ExtractedBackupFile Copy(bool allowPartial, Action<Stream> writeContent)
     {
         ExtractedBackupFile copy = new();
         try
         {
             using FileStream content = OwnerOnlyFiles.Create(copy.Path);
-            fill(content);
+            writeContent(content);
             return copy;
         }
         catch (Exception e)

@@ -31,18 +31,18 @@ internal static class LayoutMigration
     /// <returns>Why the store could not be moved, or null if it is inside <c>member</c>.</returns>
     public static string? Run(string dataDirectory)
     {
-        (string? store, string? identity) =
+        (string? storePath, string? identityPath) =
             (DataDirectoryLayout.FindLegacyStorePath(dataDirectory), DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory));
-        if (store is null && identity is null)
+        if (storePath is null && identityPath is null)
             return null;
         RequireStopped(DataDirectoryLayout.StorePath(dataDirectory));
-        if (identity is not null)
+        if (identityPath is not null)
         {
             OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.StorePath(dataDirectory));
             OwnerOnlyFiles.Write(
-                Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), DataDirectoryLayout.IdentityFileName), File.ReadAllBytes(identity));
+                Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), DataDirectoryLayout.IdentityFileName), File.ReadAllBytes(identityPath));
         }
-        string? moveError = store is null ? null : TryMoveStore(store, dataDirectory);
+        string? moveError = storePath is null ? null : TryMoveStore(storePath, dataDirectory);
         if (moveError is null)
             ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.StoreFolderName), DataDirectoryLayout.StoreLinkTarget);
         ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.IdentityFileName), Path.Combine(
@@ -53,30 +53,30 @@ internal static class LayoutMigration
 
     /// <summary>Checks that no member is running on a store.</summary>
     /// <exception cref="IOException">A member is running on it.</exception>
-    public static void RequireStopped(string store)
+    public static void RequireStopped(string storePath)
     {
         try
         {
-            using IStorageDirectory? directory = OsDirectory.OpenExisting(store);
+            using IStorageDirectory? directory = OsDirectory.OpenExisting(storePath);
             directory?.Lock().Dispose();
         }
         catch (Storage.StorageLockedException e)
         {
-            throw new IOException($"{store} is in use by a running member; stop it first.", e);
+            throw new IOException($"{storePath} is in use by a running member; stop it first.", e);
         }
     }
 
-    private static string? TryMoveStore(string store, string dataDirectory)
+    private static string? TryMoveStore(string storePath, string dataDirectory)
     {
-        if (new DirectoryInfo(store).LinkTarget is { } target && !Path.IsPathRooted(target))
-            return $"{store} is a relative link";
+        if (new DirectoryInfo(storePath).LinkTarget is { } target && !Path.IsPathRooted(target))
+            return $"{storePath} is a relative link";
         OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberPath(dataDirectory));
         try
         {
-            OwnerOnlyFiles.Move(store, DataDirectoryLayout.StandardStorePath(dataDirectory));
+            OwnerOnlyFiles.Move(storePath, DataDirectoryLayout.StandardStorePath(dataDirectory));
             return null;
         }
-        catch (IOException e) when (Directory.Exists(store))
+        catch (IOException e) when (Directory.Exists(storePath))
         {
             return e.Message;       // The two locations are on different volumes.
         }

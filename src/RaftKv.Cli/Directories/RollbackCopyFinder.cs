@@ -12,7 +12,7 @@ internal static class RollbackCopyFinder
     public const string EtcdSegmentPattern = "????????????????-????????????????.wal";
 
     /// <summary>Describes each copy, and how to delete it.</summary>
-    public static IEnumerable<string> Describe(string dataDirectory, string? walDirectory)
+    public static IEnumerable<string> DescribeCopies(string dataDirectory, string? walDirectory)
     {
         if (EtcdDirectory.Exists(dataDirectory))
             yield return $"the files of etcd in {DataDirectoryLayout.MemberPath(dataDirectory)} (remove them with raftkv discard-etcd)";

@@ -58,10 +58,10 @@ internal sealed class StoreBackupFile(string path, string? extractedPath = null)
 
         public void ReadExactly(long offset, Span<byte> destination)
         {
-            for (int read; !destination.IsEmpty; offset += read, destination = destination[read..])
+            for (int bytesRead; !destination.IsEmpty; offset += bytesRead, destination = destination[bytesRead..])
             {
-                read = RandomAccess.Read(handle, destination, offset);
-                if (read == 0)
+                bytesRead = RandomAccess.Read(handle, destination, offset);
+                if (bytesRead == 0)
                     throw new StorageCorruptException(path, offset, "the file ends unexpectedly, so the backup is incomplete");
             }
         }

@@ -33,11 +33,11 @@ internal static class WalDirectoryLocator
     }
 
     /// <summary>Finds the log of a stopped member. Returns null if an application uses a custom log store.</summary>
-    /// <param name="store">The store's directory.</param>
+    /// <param name="storePath">The store's directory.</param>
     /// <param name="logPath">A server's <c>--wal-dir</c> or an application's log directory. Null for the location that the member last used.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
-    public static string? Find(string store, string? logPath) => ClusterRecovery.FindLogDirectory(
-        store, logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && Directory.Exists(folder)
+    public static string? Find(string storePath, string? logPath) => ClusterRecovery.FindLogDirectory(
+        storePath, logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && Directory.Exists(folder)
             ? folder
             : logPath);
 

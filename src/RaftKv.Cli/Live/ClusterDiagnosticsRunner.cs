@@ -19,15 +19,15 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, ToolOutput
         IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
         if (members.All(member => member.Failure is not null))
             throw MemberErrorAggregator.Combine(members.Select(member => member.Failure!));
-        MemberStatusRow[] reachable =
+        MemberStatusRow[] reachableMembers =
             [.. members.Where(member => member.Failure is null).OrderByDescending(member => (member.IsLeader, member.Term))];
         ClusterFacts? previousFacts = null;
         ClusterFacts? factsWithHashes = null;
         for (int attempt = 1; ; attempt++)
         {
-            ClusterFacts facts = await CollectFactsAsync(reachable, withHashes, cancellationToken).ConfigureAwait(false);
+            ClusterFacts facts = await CollectFactsAsync(reachableMembers, withHashes, cancellationToken).ConfigureAwait(false);
             // Name the cluster as "raftkv status" does. For servers, that is the cluster ID.
-            facts.Cluster = reachable[0].Cluster;
+            facts.Cluster = reachableMembers[0].ClusterId;
             IReadOnlyList<Finding> findings = ClusterDiagnoser.Evaluate(facts, previousFacts);
             if (withHashes)
                 factsWithHashes = facts;
@@ -43,27 +43,28 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, ToolOutput
     }
 
     // The first member reports on all members that it can reach. Members that are partitioned from it are queried directly.
-    private async Task<ClusterFacts> CollectFactsAsync(MemberStatusRow[] reachable, bool withHashes, CancellationToken cancellationToken)
+    private async Task<ClusterFacts> CollectFactsAsync(MemberStatusRow[] reachableMembers, bool withHashes, CancellationToken cancellationToken)
     {
-        ClusterFacts? merged = null;
+        ClusterFacts? mergedFacts = null;
         List<RaftKvException> failures = [];
-        foreach (MemberStatusRow member in reachable.Where(
-            member => merged?.Answers.Any(response => merged.NameOf(response.Id) == member.Id) != true))
+        foreach (MemberStatusRow member in reachableMembers.Where(
+            member => mergedFacts?.Answers.Any(response => mergedFacts.NameOf(response.Id) == member.Id) != true))
         {
             try
             {
-                string json = await cluster.GetFactsAsync(member, withHashes && merged is null, cancellationToken).ConfigureAwait(false);
-                ClusterFacts reported = Parse(member, json);
-                merged ??= reported;
-                IEnumerable<MemberFacts> listed = reported.Answers.Where(response => merged.Members.Any(known => known.Id == response.Id));
-                merged.Answers = [.. merged.Answers.UnionBy(listed, response => response.Id)];
+                string json = await cluster.GetFactsAsync(member, withHashes && mergedFacts is null, cancellationToken).ConfigureAwait(false);
+                ClusterFacts reportedFacts = Parse(member, json);
+                mergedFacts ??= reportedFacts;
+                IEnumerable<MemberFacts> listedMemberFacts = reportedFacts.Answers.Where(
+                    response => mergedFacts.Members.Any(knownMember => knownMember.Id == response.Id));
+                mergedFacts.Answers = [.. mergedFacts.Answers.UnionBy(listedMemberFacts, response => response.Id)];
             }
             catch (RaftKvException failure)
             {
                 failures.Add(failure);
             }
         }
-        return merged ?? throw MemberErrorAggregator.Combine(failures);
+        return mergedFacts ?? throw MemberErrorAggregator.Combine(failures);
     }
 
     private static ClusterFacts Parse(MemberStatusRow member, string json)

@@ -17,16 +17,18 @@ internal static class DoctorCommand
 
     public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
-        Option<bool> skipsHashes = new("--skip-hashes") { Description = "skip the hash comparison, which reads each member's whole store" };
-        Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipsHashes };
+        Option<bool> skipHashesOption = new("--skip-hashes") { Description = "skip the hash comparison, which reads each member's whole store" };
+        Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipHashesOption };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes) =
-                await new ClusterDiagnosticsRunner(cluster, output).RunAsync(!parsed.GetValue(skipsHashes), cancellationToken).ConfigureAwait(false);
-            (IReadOnlyList<Finding> workFindings, string? workError) = await CheckJobsAndQueuesAsync(cluster, facts, cancellationToken)
+                await new ClusterDiagnosticsRunner(cluster, output).RunAsync(
+                    !parsed.GetValue(skipHashesOption), cancellationToken).ConfigureAwait(false);
+            (IReadOnlyList<Finding> jobAndQueueFindings, string? jobAndQueueError) = await CheckJobsAndQueuesAsync(cluster, facts, cancellationToken)
                 .ConfigureAwait(false);
-            findings = [.. findings, .. workFindings];
-            output.Report(format, Describe(facts, findings, factsWithHashes, workError), FormatReport(facts, findings, factsWithHashes, workError));
+            findings = [.. findings, .. jobAndQueueFindings];
+            output.Report(format, Describe(facts, findings, factsWithHashes, jobAndQueueError), FormatReport(
+                facts, findings, factsWithHashes, jobAndQueueError));
             return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? CriticalExitCode : WarningExitCode;
         });
     }
@@ -39,7 +41,7 @@ internal static class DoctorCommand
             return ([], "The cluster has no leader.");
         try
         {
-            return ((await cluster.RunWorkOperationAsync(new(JobAndQueueOperations.Status), cancellationToken).ConfigureAwait(false))
+            return ((await cluster.RunWorkOperationAsync(new(JobAndQueueOperations.WorkStatus), cancellationToken).ConfigureAwait(false))
                 .Findings!, null);
         }
         catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
@@ -48,14 +50,15 @@ internal static class DoctorCommand
         }
     }
 
-    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes, string? workError) => new()
+    private static JsonObject Describe(
+        ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes, string? jobAndQueueError) => new()
     {
         ["cluster"] = facts.Cluster,
         ["healthy"] = findings.Count == 0,
         ["failuresTolerated"] = facts.FindHealth()?.FailuresTolerated,
         ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
         ["notExamined"] = ToJsonArray(UnreachableMembers(facts)),
-        ["workNotExamined"] = workError,
+        ["workNotExamined"] = jobAndQueueError,
         ["hashed"] = ToJsonArray(HashedMembers(factsWithHashes)),
         ["notCompared"] = new JsonArray(
             [.. UncomparedMembers(factsWithHashes, facts).Select(entry => new JsonObject { ["member"] = entry.Member, ["reason"] = entry.Reason })]),
@@ -81,12 +84,12 @@ internal static class DoctorCommand
 
     // Also reports what was not examined, so that "No findings" is not misread as a complete check.
     private static IEnumerable<string> FormatReport(
-        ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes, string? workError)
+        ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes, string? jobAndQueueError)
     {
-        string tolerance = facts.FindHealth() is { } health ? $" and tolerates {FormatCount(health.FailuresTolerated, "failure")}" : "";
-        yield return $"Cluster {facts.Cluster} has {FormatCount(facts.Members.Count, "member")}{tolerance}.";
-        if (UnreachableMembers(facts) is { Length: > 0 } unreachable)
-            yield return $"Not examined (no response): {FormatMembers(unreachable)}.";
+        string faultToleranceText = facts.FindHealth() is { } health ? $" and tolerates {FormatCount(health.FailuresTolerated, "failure")}" : "";
+        yield return $"Cluster {facts.Cluster} has {FormatCount(facts.Members.Count, "member")}{faultToleranceText}.";
+        if (UnreachableMembers(facts) is { Length: > 0 } unreachableNames)
+            yield return $"Not examined (no response): {FormatMembers(unreachableNames)}.";
         yield return HashedMembers(factsWithHashes) is { Length: > 0 } names
             ? $"Hashed: {FormatMembers(names)}."
             : "No hashes: they were skipped, or none was ready in time.";
@@ -100,8 +103,8 @@ internal static class DoctorCommand
         };
         foreach (string line in ZoneChecks.Summarize(facts).Concat(ReplicatedObjectChecks.Summarize(facts)))
             yield return line;
-        if (workError is not null)
-            yield return $"Jobs and queues were not examined. {workError}";
+        if (jobAndQueueError is not null)
+            yield return $"Jobs and queues were not examined. {jobAndQueueError}";
         foreach (Finding finding in findings)
             yield return $"\n{finding.Severity} ({finding.Check}): {finding.Text}\n  Next step: {finding.NextStep}";
         if (findings.Count == 0)
@@ -111,8 +114,8 @@ internal static class DoctorCommand
     private static string[] HashedMembers(ClusterFacts? facts) =>
         facts is null ? [] : [.. facts.Answers.Where(response => response.Hash is not null).Select(response => facts.NameOf(response.Id))];
 
-    private static IEnumerable<(string Member, string Reason)> UncomparedMembers(ClusterFacts? factsWithHashes, ClusterFacts latest) =>
-        factsWithHashes is null ? [] : HashCheckCoverage.ListUncomparedMembers(factsWithHashes, latest);
+    private static IEnumerable<(string Member, string Reason)> UncomparedMembers(ClusterFacts? factsWithHashes, ClusterFacts latestFacts) =>
+        factsWithHashes is null ? [] : HashCheckCoverage.ListUncomparedMembers(factsWithHashes, latestFacts);
 
     private static string[] UnreachableMembers(ClusterFacts facts) =>
         [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(member => member.Name)];

@@ -17,35 +17,35 @@ internal static class EraseCommand
 
     public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
-        Option<bool> confirmed = ToolOutput.YesOption();
-        Option<bool> statusOnly = new("--status") { Description = "show the progress of the last erasure, and start none" };
-        Option<int> wait = new("--wait")
+        Option<bool> yesOption = ToolOutput.YesOption();
+        Option<bool> statusOption = new("--status") { Description = "show the progress of the last erasure, and start none" };
+        Option<int> waitOption = new("--wait")
         {
             Description = "how many seconds to wait for the members, which continue afterward",
             DefaultValueFactory = static _ => (int)Erasure.ErasureService.DefaultTimeout.TotalSeconds,
         };
-        Option<bool> force = new("--force") { Description = "do not wait for the backups; unsaved revisions can then never be restored" };
-        Option<string> dismiss = new("--dismiss")
+        Option<bool> forceOption = new("--force") { Description = "do not wait for the backups; unsaved revisions can then never be restored" };
+        Option<string> dismissOption = new("--dismiss")
         {
             Description = "confirm that the files of members that have left are destroyed, and start no erasure: IDs with commas, or all",
         };
         Command command = new("erase", "remove deleted and overwritten data from the files of all members")
         {
-            confirmed,
-            statusOnly,
-            wait,
-            force,
-            dismiss,
+            yesOption,
+            statusOption,
+            waitOption,
+            forceOption,
+            dismissOption,
         };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            int seconds = parsed.GetValue(wait) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
-            JsonObject status = await ((parsed.GetValue(statusOnly), parsed.GetValue(force), parsed.GetValue(dismiss)) switch
+            int seconds = parsed.GetValue(waitOption) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
+            JsonObject status = await ((parsed.GetValue(statusOption), parsed.GetValue(forceOption), parsed.GetValue(dismissOption)) switch
             {
                 (true, false, null) => ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)),
-                (false, false, { } members) => DismissAsync(output, cluster, parsed.GetValue(confirmed), members, cancellationToken),
+                (false, false, { } members) => DismissAsync(output, cluster, parsed.GetValue(yesOption), members, cancellationToken),
                 (false, var isForced, null) =>
-                    EraseAsync(output, cluster, parsed.GetValue(confirmed), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
+                    EraseAsync(output, cluster, parsed.GetValue(yesOption), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
                 _ => throw new IOException("Give only one of --status, --force and --dismiss."),
             }).ConfigureAwait(false);
             output.Report(format, status, (string)status[ErasureStatusJsonWriter.SummaryProperty]!);
@@ -59,7 +59,8 @@ internal static class EraseCommand
         output.Confirm(confirmed, isForced ? $"{Warning} Revisions that are not backed up yet can never be restored." : Warning);
         JsonObject status = await ParseStatusAsync(cluster.EraseAsync(isForced, cancellationToken)).ConfigureAwait(false);
         TimeProvider time = TimeProvider.System;
-        for (long start = time.GetTimestamp(); (bool)status[ErasureStatusJsonWriter.RunningProperty]! && time.GetElapsedTime(start) < timeout;)
+        for (long startedAt = time.GetTimestamp(); (bool)status[ErasureStatusJsonWriter.RunningProperty]!
+            && time.GetElapsedTime(startedAt) < timeout;)
         {
             output.ShowWaiting((string?)status[ErasureStatusJsonWriter.PendingProperty] ?? "the members are erasing their files");
             await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
@@ -81,14 +82,14 @@ internal static class EraseCommand
         JsonObject status = await ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
         string[] formerMemberIds =
             [.. status[ErasureStatusJsonWriter.FormerMembersProperty]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
-        string[] chosen = members == "all" ? formerMemberIds : members.Split(',', StringSplitOptions.TrimEntries);
-        if (chosen.Except(formerMemberIds).FirstOrDefault() is { } unknown)
-            throw new IOException($"'{unknown}' is not the ID of a member that has left. Run raftkv erase --status to list them.");
-        if (chosen.Length == 0)
+        string[] chosenIds = members == "all" ? formerMemberIds : members.Split(',', StringSplitOptions.TrimEntries);
+        if (chosenIds.Except(formerMemberIds).FirstOrDefault() is { } unknownId)
+            throw new IOException($"'{unknownId}' is not the ID of a member that has left. Run raftkv erase --status to list them.");
+        if (chosenIds.Length == 0)
             return status;
         output.Confirm(
-            confirmed, $"Erasures will count as complete without these members, so destroy their files first: {string.Join(", ", chosen)}.");
-        long[] ids = Array.ConvertAll(chosen, static id => long.Parse(id, CultureInfo.InvariantCulture));
+            confirmed, $"Erasures will count as complete without these members, so destroy their files first: {string.Join(", ", chosenIds)}.");
+        long[] ids = Array.ConvertAll(chosenIds, static id => long.Parse(id, CultureInfo.InvariantCulture));
         return await ParseStatusAsync(cluster.DismissFormerMembersAsync(ids, cancellationToken)).ConfigureAwait(false);
     }
 

@@ -25,11 +25,11 @@ internal static class JobCommands
             "The job's progress is deleted. If it is registered again, it does not make up for missed runs."),
     ];
 
-    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> options)
+    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> createOptions)
     {
-        Command command = new("jobs", "list, pause, run and cancel scheduled jobs") { CreateListCommand(output, options()) };
+        Command command = new("jobs", "list, pause, run and cancel scheduled jobs") { CreateListCommand(output, createOptions()) };
         foreach (JobOrQueueCommand change in ControlCommands)
-            command.Add(change.Create(output, options()));
+            command.Add(change.Create(output, createOptions()));
         return command;
     }
 

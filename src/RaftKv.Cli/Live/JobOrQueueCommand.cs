@@ -18,17 +18,17 @@ internal sealed record JobOrQueueCommand(string Name, string Operation, string D
     {
         Argument<string> name = new("name") { Description = "the name, as the command list shows it" };
         Argument<string> id = new("id") { Description = "the item's ID" };
-        Option<bool> confirmed = ToolOutput.YesOption();
+        Option<bool> yesOption = ToolOutput.YesOption();
         bool hasId = Operation is JobAndQueueOperations.ItemRetry or JobAndQueueOperations.ItemDelete;
         Command command = new(Name, Description) { name };
         if (hasId)
             command.Add(id);
         if (Warning is not null)
-            command.Add(confirmed);
+            command.Add(yesOption);
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             if (Warning is not null)
-                output.Confirm(parsed.GetValue(confirmed), Warning);
+                output.Confirm(parsed.GetValue(yesOption), Warning);
             OperatorRequest request = new(Operation) { Name = parsed.GetValue(name), Id = hasId ? parsed.GetValue(id) : null };
             WorkChange change = (await cluster.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false)).Change!;
             string[] lines = change.Notice is null ? [change.Text] : [change.Text, $"Warning: {change.Notice}"];

@@ -15,52 +15,68 @@ internal static class KeyCommands
 
     private const string NotTextMessage = "The value is not text; use --file or -o json.";
 
-    public static IReadOnlyList<string> Names { get; } = ["get", "list", "put", "delete"];
+    public static IReadOnlyList<string> CommandNames { get; } = ["get", "list", "put", "delete"];
 
-    public static Command Get(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateGetCommand(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> isHex, Option<long> revision, Option<bool> allowStale) =
+        (Argument<string> key, Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (KeyArgument(), HexOption(), RevisionOption(), SerializableOption());
         Option<string?> file = new("--file") { Description = "write the raw value to this file" };
-        Command command = new("get", "read the value of a key; fails if the key does not exist") { key, file, revision, allowStale, isHex };
+        Command command = new("get", "read the value of a key; fails if the key does not exist")
+        {
+            key,
+            file,
+            revisionOption,
+            serializableOption,
+            hexOption,
+        };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
-            RangeOptions readOptions = new() { Revision = parsed.GetValue(revision), Serializable = parsed.GetValue(allowStale) };
-            KeyValue? found = null;
-            await cluster.ReadAsync(KeyRange.Single(keyBytes), readOptions, pair => found = pair, cancellationToken).ConfigureAwait(false);
-            ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{TerminalEscaper.Escape(keyBytes)}'.");
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
+            RangeOptions readOptions = new() { Revision = parsed.GetValue(revisionOption), Serializable = parsed.GetValue(serializableOption) };
+            KeyValue? foundPair = null;
+            await cluster.ReadAsync(KeyRange.Single(keyBytes), readOptions, pair => foundPair = pair, cancellationToken).ConfigureAwait(false);
+            ReadOnlyMemory<byte> value = foundPair?.Value ?? throw new IOException($"There is no key '{TerminalEscaper.Escape(keyBytes)}'.");
             if (parsed.GetValue(file) is { } path)
             {
                 await AtomicFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
-                output.Report(format, KeyTextConverter.ToJson(found, hasValue: false), $"Wrote {value.Length} bytes to {path}");
+                output.Report(format, KeyTextConverter.ToJson(foundPair, hasValue: false), $"Wrote {value.Length} bytes to {path}");
             }
             else if (format == "json")
-                output.Write(format, KeyTextConverter.ToJson(found, hasValue: true));
+                output.Write(format, KeyTextConverter.ToJson(foundPair, hasValue: true));
             else if (output.IsTerminal)
-                output.WriteLine(TerminalEscaper.Escape(value.Span, keepsLines: true));
+                output.WriteLine(TerminalEscaper.Escape(value.Span, keepsLineBreaks: true));
             else
-                output.WriteRawLine(Utf8.IsValid(value.Span) ? found.ValueText : throw new IOException(NotTextMessage));
+                output.WriteRawLine(Utf8.IsValid(value.Span) ? foundPair.ValueText : throw new IOException(NotTextMessage));
         });
     }
 
-    public static Command List(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Option<bool> isHex, Option<long> revision, Option<bool> allowStale) = (HexOption(), RevisionOption(), SerializableOption());
+        (Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
+            (HexOption(), RevisionOption(), SerializableOption());
         Argument<string> prefix = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
         Option<bool> valuesOption = new("--values") { Description = "print each key with its value, separated by a tab" };
-        Option<int> limit = new("--limit") { Description = "the maximum number of keys" };
-        Command command = new("list", "list keys, all at one revision") { prefix, valuesOption, limit, revision, allowStale, isHex };
+        Option<int> limitOption = new("--limit") { Description = "the maximum number of keys" };
+        Command command = new("list", "list keys, all at one revision")
+        {
+            prefix,
+            valuesOption,
+            limitOption,
+            revisionOption,
+            serializableOption,
+            hexOption,
+        };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (bool includeValues, bool hex, bool isJson, bool isFirst) =
-                (parsed.GetValue(valuesOption), parsed.GetValue(isHex), format == "json", true);
+            (bool includeValues, bool usesHex, bool isJson, bool isFirst) =
+                (parsed.GetValue(valuesOption), parsed.GetValue(hexOption), format == "json", true);
             RangeOptions readOptions = new()
             {
                 KeysOnly = !includeValues,
-                Limit = parsed.GetValue(limit),
-                Revision = parsed.GetValue(revision),
-                Serializable = parsed.GetValue(allowStale),
+                Limit = parsed.GetValue(limitOption),
+                Revision = parsed.GetValue(revisionOption),
+                Serializable = parsed.GetValue(serializableOption),
                 PageSize = includeValues ? PageSizeWithValues : new RangeOptions().PageSize,
             };
             // Stream the output, because there may be millions of keys.
@@ -69,22 +85,22 @@ internal static class KeyCommands
                 if (isJson)
                     output.Write((isFirst ? "{\"keys\":[" : ",") + ToolOutput.FormatJson(KeyTextConverter.ToJson(pair, includeValues)));
                 else
-                    output.WriteLine(FormatKey(pair.Key.Span, hex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
+                    output.WriteLine(FormatKey(pair.Key.Span, usesHex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
                 isFirst = false;
             }
-            KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefix)!, hex));
+            KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefix)!, usesHex));
             await cluster.ReadAsync(range, readOptions, PrintPair, cancellationToken).ConfigureAwait(false);
             if (isJson)
                 output.WriteLine(isFirst ? "{\"keys\":[]}" : "]}");
         });
     }
 
-    public static Command Put(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreatePutCommand(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> isHex) = (KeyArgument(), HexOption());
+        (Argument<string> key, Option<bool> hexOption) = (KeyArgument(), HexOption());
         Argument<string?> text = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
         Option<string?> file = new("--file") { Description = "a file with the raw value" };
-        Command command = new("put", "store a value under a key") { key, text, file, isHex };
+        Command command = new("put", "store a value under a key") { key, text, file, hexOption };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] value = (parsed.GetValue(text), parsed.GetValue(file)) switch
@@ -93,33 +109,33 @@ internal static class KeyCommands
                 (null, { } path) => await ReadValueAsync(path, cancellationToken).ConfigureAwait(false),
                 _ => throw new IOException("Specify the value exactly once: either as an argument after the key, or with --file."),
             };
-            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
             long revision = (await cluster.PutAsync(keyBytes, value, cancellationToken).ConfigureAwait(false)).Revision;
             output.Report(format, new JsonObject { ["revision"] = revision }, $"Put at revision {revision}.");
         });
     }
 
-    public static Command Delete(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateDeleteCommand(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> isHex, Option<bool> confirmed) = (KeyArgument(), HexOption(), ToolOutput.YesOption());
-        Option<bool> isPrefix = new("--prefix") { Description = "delete all keys with this prefix" };
-        Command command = new("delete", "delete a key, or all keys with a prefix") { key, isPrefix, confirmed, isHex };
+        (Argument<string> key, Option<bool> hexOption, Option<bool> yesOption) = (KeyArgument(), HexOption(), ToolOutput.YesOption());
+        Option<bool> prefixOption = new("--prefix") { Description = "delete all keys with this prefix" };
+        Command command = new("delete", "delete a key, or all keys with a prefix") { key, prefixOption, yesOption, hexOption };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
             // An unset variable in a script must not delete all keys.
             if (keyBytes.Length == 0)
                 throw new IOException("The key is empty. To delete all keys, run the command once for each key prefix.");
-            KeyRange range = parsed.GetValue(isPrefix) ? KeyRange.Prefix(keyBytes) : KeyRange.Single(keyBytes);
-            if (!parsed.GetValue(confirmed))
+            KeyRange range = parsed.GetValue(prefixOption) ? KeyRange.Prefix(keyBytes) : KeyRange.Single(keyBytes);
+            if (!parsed.GetValue(yesOption))
             {
                 long count = await cluster.CountAsync(range, cancellationToken).ConfigureAwait(false);
                 string matchText = range.IsSingle ? "named" : "beginning with";
                 output.Confirm(confirmed: false, $"This deletes {FormatKeyCount(count)} {matchText} '{TerminalEscaper.Escape(keyBytes)}'.");
             }
             DeleteResult result = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
-            JsonObject deleted = new() { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
-            output.Report(format, deleted, $"Deleted {FormatKeyCount(result.Deleted)} at revision {result.Revision}.");
+            JsonObject resultJson = new() { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
+            output.Report(format, resultJson, $"Deleted {FormatKeyCount(result.Deleted)} at revision {result.Revision}.");
         });
     }
 

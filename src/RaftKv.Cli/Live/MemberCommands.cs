@@ -13,17 +13,17 @@ internal static class MemberCommands
     public static Command Create(ToolOutput output, ClusterConnectionOptions options) => new(
         "member", "list and change the members of a running cluster")
     {
-        List(output, options),
-        Add(output, options),
-        Remove(output, options),
-        Replace(output, options),
+        CreateListCommand(output, options),
+        CreateAddCommand(output, options),
+        CreateRemoveCommand(output, options),
+        CreateReplaceCommand(output, options),
         CreateRoleChangeCommand(
             output, options, new("promote", "promote a learner to a voter"), MembershipAction.Promote, "votes once it has caught up"),
         CreateRoleChangeCommand(output, options, new("demote", "applications: demote a voter to a learner"), MembershipAction.Demote, "is a learner"),
-        Move(output, options),
+        CreateMoveCommand(output, options),
     };
 
-    public static Command MoveLeader(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateMoveLeaderCommand(ToolOutput output, ClusterConnectionOptions options)
     {
         Argument<string> memberArg = MemberArgument();
         Command command = new("move-leader", "transfer leadership to another voter") { memberArg };
@@ -35,7 +35,7 @@ internal static class MemberCommands
         });
     }
 
-    private static Command List(ToolOutput output, ClusterConnectionOptions options) =>
+    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options) =>
         options.Bind(new Command("list", "list the members; works without a quorum"), async (cluster, _, format, cancellationToken) =>
         {
             IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
@@ -46,46 +46,46 @@ internal static class MemberCommands
                 output.WriteTable(rows, ["address", "kind", "id", "name", "zone"]);
         });
 
-    private static Command Add(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateAddCommand(ToolOutput output, ClusterConnectionOptions options)
     {
         (Argument<string> address, Option<long> id) = (AddressArgument(), NewIdOption());
-        Option<bool> isLearner = new("--learner") { Description = "add it as a learner, which does not vote until it is promoted" };
-        Command command = new("add", "add a member; start it afterward") { address, id, isLearner };
+        Option<bool> learnerOption = new("--learner") { Description = "add it as a learner, which does not vote until it is promoted" };
+        Command command = new("add", "add a member; start it afterward") { address, id, learnerOption };
         return options.Bind(command, (cluster, parsed, format, cancellationToken) => AddAsync(
             output, cluster, format,
             new MembershipOrder
             {
-                Action = parsed.GetValue(isLearner) ? MembershipAction.AddLearner : MembershipAction.Add,
+                Action = parsed.GetValue(learnerOption) ? MembershipAction.AddLearner : MembershipAction.Add,
                 Member = parsed.GetValue(id),
                 Address = parsed.GetValue(address),
             },
             cancellationToken));
     }
 
-    private static Command Remove(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateRemoveCommand(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Option<bool> confirmed) = (MemberArgument(), ToolOutput.YesOption());
-        Option<bool> force = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
-        Command command = new("remove", "remove a member permanently") { memberArg, force, confirmed };
+        (Argument<string> memberArg, Option<bool> yesOption) = (MemberArgument(), ToolOutput.YesOption());
+        Option<bool> forceOption = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
+        Command command = new("remove", "remove a member permanently") { memberArg, forceOption, yesOption };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
-            output.Confirm(parsed.GetValue(confirmed), RemovalWarning(member));
-            MembershipOrder change = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(force) };
+            output.Confirm(parsed.GetValue(yesOption), RemovalWarning(member));
+            MembershipOrder change = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(forceOption) };
             await cluster.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(member), $"Member {member} was removed.");
         });
     }
 
-    private static Command Replace(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateReplaceCommand(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Argument<string> address, Option<long> id, Option<bool> confirmed) =
+        (Argument<string> memberArg, Argument<string> address, Option<long> id, Option<bool> yesOption) =
             (MemberArgument(), AddressArgument(), NewIdOption(), ToolOutput.YesOption());
-        Command command = new("replace", "applications: replace a member with a new one, in one step") { memberArg, address, id, confirmed };
+        Command command = new("replace", "applications: replace a member with a new one, in one step") { memberArg, address, id, yesOption };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
-            output.Confirm(parsed.GetValue(confirmed), RemovalWarning(member));
+            output.Confirm(parsed.GetValue(yesOption), RemovalWarning(member));
             MembershipOrder change = new()
             {
                 Action = MembershipAction.Replace,
@@ -97,7 +97,7 @@ internal static class MemberCommands
         });
     }
 
-    private static Command Move(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateMoveCommand(ToolOutput output, ClusterConnectionOptions options)
     {
         (Argument<string> memberArg, Argument<string> address) = (MemberArgument(), AddressArgument());
         Command command = new("move", "change a member's address") { memberArg, address };
@@ -126,21 +126,22 @@ internal static class MemberCommands
     private static async Task AddAsync(ToolOutput output, IClusterAdmin cluster, string format, MembershipOrder change, CancellationToken token)
     {
         (string id, string nextStep) = (await cluster.ChangeMembersAsync(change, token).ConfigureAwait(false))!.Value;
-        JsonObject added = new() { ["id"] = id, ["address"] = change.Address, ["next"] = nextStep };
-        output.Report(format, added, $"Member {id} at {change.Address} was added.", nextStep);
+        JsonObject resultJson = new() { ["id"] = id, ["address"] = change.Address, ["next"] = nextStep };
+        output.Report(format, resultJson, $"Member {id} at {change.Address} was added.", nextStep);
     }
 
     private static async Task<ListedMember> FindAsync(IClusterAdmin cluster, string idOrName, CancellationToken cancellationToken)
     {
         IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        ListedMember[] found = [.. members.Where(member => member.Name == idOrName)];
-        if (found.Length == 0 && idOrName.Length > 0)
-            found = [.. members.Where(member => member.ServerName == idOrName || (member.Address ?? "").Split(',').Contains(idOrName))];
-        return found switch
+        ListedMember[] matchingMembers = [.. members.Where(member => member.Name == idOrName)];
+        if (matchingMembers.Length == 0 && idOrName.Length > 0)
+            matchingMembers = [.. members.Where(member => member.ServerName == idOrName || (member.Address ?? "").Split(',').Contains(idOrName))];
+        return matchingMembers switch
         {
             [var member] => member,
             [] => throw new IOException($"The cluster has no member '{idOrName}'. Its members are {string.Join(", ", members)}."),
-            _ => throw new IOException($"'{idOrName}' is ambiguous: it may be {string.Join(" or ", found.AsEnumerable())}; specify the member's ID."),
+            _ => throw new IOException(
+                $"'{idOrName}' is ambiguous: it may be {string.Join(" or ", matchingMembers.AsEnumerable())}; specify the member's ID."),
         };
     }
 

@@ -28,21 +28,21 @@ internal static class QueueCommands
         new("requeue", JobAndQueueOperations.QueueRequeue, "requeue all dead letters", "All dead letters of the queue are delivered again."),
     ];
 
-    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> options)
+    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> createOptions)
     {
         Command command = new("queues", "list and pause queues, and retry or delete their items")
         {
-            List(output, options()),
-            CreateListItemsCommand(output, options(), "running", "list the items that are being handled"),
-            CreateListItemsCommand(output, options(), "delayed", "list the items that wait for a retry or for their due time"),
-            CreateListItemsCommand(output, options(), "dead", "list the dead letters"),
+            CreateListCommand(output, createOptions()),
+            CreateListItemsCommand(output, createOptions(), "running", "list the items that are being handled"),
+            CreateListItemsCommand(output, createOptions(), "delayed", "list the items that wait for a retry or for their due time"),
+            CreateListItemsCommand(output, createOptions(), "dead", "list the dead letters"),
         };
         foreach (JobOrQueueCommand change in ControlCommands)
-            command.Add(change.Create(output, options()));
+            command.Add(change.Create(output, createOptions()));
         return command;
     }
 
-    private static Command List(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options)
     {
         Argument<string?> name = new("name") { Description = "one queue, which need not be registered", Arity = ArgumentArity.ZeroOrOne };
         return options.Bind(new Command("list", "show every registered queue") { name }, async (cluster, parsed, format, cancellationToken) =>
@@ -63,13 +63,13 @@ internal static class QueueCommands
     private static Command CreateListItemsCommand(ToolOutput output, ClusterConnectionOptions options, string state, string description)
     {
         Argument<string> name = new("name") { Description = "the queue's name" };
-        Option<int> limit = new("--limit") { Description = "the most items to list, up to 1000", DefaultValueFactory = static _ => 50 };
-        Option<string?> after = new("--after") { Description = "continue after the previous page" };
-        return options.Bind(new Command(state, description) { name, limit, after }, async (cluster, parsed, format, cancellationToken) =>
+        Option<int> limitOption = new("--limit") { Description = "the most items to list, up to 1000", DefaultValueFactory = static _ => 50 };
+        Option<string?> afterOption = new("--after") { Description = "continue after the previous page" };
+        return options.Bind(new Command(state, description) { name, limitOption, afterOption }, async (cluster, parsed, format, cancellationToken) =>
         {
             OperatorRequest request = new(JobAndQueueOperations.QueueItems)
             {
-                Name = parsed.GetValue(name), State = state, Limit = parsed.GetValue(limit), After = parsed.GetValue(after),
+                Name = parsed.GetValue(name), State = state, Limit = parsed.GetValue(limitOption), After = parsed.GetValue(afterOption),
             };
             QueueItemListing page = (await cluster.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
             if (format == "json")

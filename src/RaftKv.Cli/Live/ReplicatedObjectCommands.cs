@@ -14,17 +14,17 @@ internal static class ReplicatedObjectCommands
     private static readonly string[] Columns =
         ["name", "member", "version", "latestVersion", "snapshotBytes", "snapshotRevision", "snapshotAgeSeconds", "entries", "applying"];
 
-    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> options) => new(
+    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> createOptions) => new(
         "objects", "applications: inspect replicated objects")
     {
-        List(output, options()),
-        Show(output, options()),
-        Log(output, options()),
-        Skip(output, options()),
+        CreateListCommand(output, createOptions()),
+        CreateShowCommand(output, createOptions()),
+        CreateLogCommand(output, createOptions()),
+        CreateSkipCommand(output, createOptions()),
     };
 
     /// <summary>One row for each replica.</summary>
-    public static IEnumerable<JsonObject> ReplicaRows(ClusterFacts facts) => ReplicatedObjectChecks.Replicas(facts).Select(
+    public static IEnumerable<JsonObject> ReplicaRows(ClusterFacts facts) => ReplicatedObjectChecks.ListObjectReplicas(facts).Select(
         static replica => new JsonObject
     {
         ["name"] = replica.Facts.Name,
@@ -40,32 +40,33 @@ internal static class ReplicatedObjectCommands
         ["fault"] = replica.Facts.Fault,
     });
 
-    private static Command List(ToolOutput output, ClusterConnectionOptions options) => options.Bind(
+    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options) => options.Bind(
         new Command("list", "show every replica with its version, its last snapshot and its warning or fault"),
         async (cluster, _, format, cancellationToken) =>
         {
             ClusterFacts facts = (await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false)).Facts;
-            (JsonObject[] rows, int unlisted) = ([.. ReplicaRows(facts)], ReplicatedObjectChecks.CountUnlisted(facts));
-            string[] unreachable = [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(static member => member.Name)];
+            (JsonObject[] rows, int unlistedCount) = ([.. ReplicaRows(facts)], ReplicatedObjectChecks.CountUnlistedObjects(facts));
+            string[] unreachableNames = [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(static member => member.Name)];
             if (format == "json")
             {
-                JsonArray missing = new([.. unreachable.Select(static name => JsonValue.Create(name))]);
-                output.Report(format, new JsonObject { ["objects"] = new JsonArray(rows), ["unlisted"] = unlisted, ["notExamined"] = missing });
+                JsonArray unreachableJson = new([.. unreachableNames.Select(static name => JsonValue.Create(name))]);
+                output.Report(
+                    format, new JsonObject { ["objects"] = new JsonArray(rows), ["unlisted"] = unlistedCount, ["notExamined"] = unreachableJson });
                 return;
             }
             if (rows.Length == 0)
                 output.WriteLine("No member has an object open.");
             else
                 output.WriteTable(rows, Columns);
-            if (unlisted > 0)
-                output.WriteLine($"Not listed: {FindingFormatter.FormatCount(unlisted, "more replica")}.");
-            if (unreachable.Length > 0)
-                output.WriteLine($"No response from {FindingFormatter.FormatMembers(unreachable)}.");
+            if (unlistedCount > 0)
+                output.WriteLine($"Not listed: {FindingFormatter.FormatCount(unlistedCount, "more replica")}.");
+            if (unreachableNames.Length > 0)
+                output.WriteLine($"No response from {FindingFormatter.FormatMembers(unreachableNames)}.");
             foreach (Finding finding in ReplicatedObjectChecks.Run(facts))
                 output.WriteLine(finding.Text);
         });
 
-    private static Command Show(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateShowCommand(ToolOutput output, ClusterConnectionOptions options)
     {
         Argument<string> name = NameArgument();
         return options.Bind(new Command("show", "print the current state as JSON") { name }, async (cluster, parsed, _, cancellationToken) =>
@@ -76,7 +77,7 @@ internal static class ReplicatedObjectCommands
         });
     }
 
-    private static Command Log(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateLogCommand(ToolOutput output, ClusterConnectionOptions options)
     {
         Argument<string> name = NameArgument();
         Command command = new("log", "list the commands after the last snapshot") { name };
@@ -87,19 +88,19 @@ internal static class ReplicatedObjectCommands
             if (format == "json")
                 output.Report(format, new JsonObject { ["commands"] = commands });
             else
-                output.WriteTable([.. commands.Select(static row => row!.AsObject())], ["position", "name", "failed"], showsEmpty: true);
+                output.WriteTable([.. commands.Select(static row => row!.AsObject())], ["position", "name", "failed"], showsEmptyColumns: true);
         });
     }
 
-    private static Command Skip(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateSkipCommand(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> name, Option<bool> confirmed) = (NameArgument(), ToolOutput.YesOption());
+        (Argument<string> name, Option<bool> yesOption) = (NameArgument(), ToolOutput.YesOption());
         Argument<string> position = new("position") { Description = "the command's position from the fault or the log, such as 1042.0" };
-        Command command = new("skip", "discard a command that stops the object") { name, position, confirmed };
+        Command command = new("skip", "discard a command that stops the object") { name, position, yesOption };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             OperatorRequest request = new(OperatorRequest.SkipObjectCommand) { Object = parsed.GetValue(name), Position = parsed.GetValue(position) };
-            output.Confirm(parsed.GetValue(confirmed), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
+            output.Confirm(parsed.GetValue(yesOption), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
             await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false);
             output.Report(format, new JsonObject { ["skipped"] = request.Position }, $"The command at {request.Position} is skipped.");
         });
@@ -111,23 +112,25 @@ internal static class ReplicatedObjectCommands
         IClusterAdmin cluster, CancellationToken cancellationToken)
     {
         IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
-        MemberStatusRow[] reachable = [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.IsLeader)];
-        if (reachable.Length == 0)
+        MemberStatusRow[] reachableMembers =
+            [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.IsLeader)];
+        if (reachableMembers.Length == 0)
             throw MemberErrorAggregator.Combine(members.Select(static member => member.Failure!));
-        return (reachable, ClusterFacts.Parse(await cluster.GetFactsAsync(reachable[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
+        return (reachableMembers, ClusterFacts.Parse(
+            await cluster.GetFactsAsync(reachableMembers[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
     }
 
     // Prefers a member whose replica is running, and then any member that has the object open.
     private static async Task<string> RunAsync(IClusterAdmin cluster, OperatorRequest request, CancellationToken cancellationToken)
     {
-        if (cluster is not EmbeddedClusterAdmin application)
+        if (cluster is not EmbeddedClusterAdmin embeddedCluster)
             throw new IOException("Replicated objects run in an application, not in a server. Name the application's members with --peers.");
-        (MemberStatusRow[] reachable, ClusterFacts facts) = await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false);
-        MemberStatusRow chosen = reachable.MaxBy(member => ReplicatedObjectChecks.Replicas(facts)
+        (MemberStatusRow[] reachableMembers, ClusterFacts facts) = await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false);
+        MemberStatusRow chosenMember = reachableMembers.MaxBy(member => ReplicatedObjectChecks.ListObjectReplicas(facts)
             .Where(replica => replica.Member == member.Id && replica.Facts.Name == request.Object)
             .Select(static replica => replica.Facts.Fault is null ? 2 : 1).DefaultIfEmpty().Max())!;
         using MemoryStream text = new();
-        await application.RunObjectOperationAsync(chosen, request, text, cancellationToken).ConfigureAwait(false);
+        await embeddedCluster.RunObjectOperationAsync(chosenMember, request, text, cancellationToken).ConfigureAwait(false);
         return Encoding.UTF8.GetString(text.GetBuffer(), 0, (int)text.Length);
     }
 }

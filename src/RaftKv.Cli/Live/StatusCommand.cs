@@ -18,26 +18,33 @@ internal static class StatusCommand
     public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
         Option<bool> waitOption = new("--wait") { Description = "wait until all members are reachable, follow the same leader and have caught up" };
-        Option<int?> voters = new("--voters") { Description = "like --wait, and also wait until the cluster has this many voters" };
-        Option<int> seconds = new("--timeout") { Description = "the maximum time to wait, in seconds", DefaultValueFactory = _ => 60 };
-        Command command = new("status", "show the status of a running cluster; fails if there is no leader") { waitOption, voters, seconds };
+        Option<int?> votersOption = new("--voters") { Description = "like --wait, and also wait until the cluster has this many voters" };
+        Option<int> timeoutOption = new("--timeout") { Description = "the maximum time to wait, in seconds", DefaultValueFactory = _ => 60 };
+        Command command = new("status", "show the status of a running cluster; fails if there is no leader")
+        {
+            waitOption,
+            votersOption,
+            timeoutOption,
+        };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (IReadOnlyList<MemberStatusRow> members, string? unmetCondition) = parsed.GetValue(waitOption) || parsed.GetValue(voters) is not null
-                ? await WaitAsync(cluster, parsed.GetValue(voters), parsed.GetValue(seconds), output, cancellationToken).ConfigureAwait(false)
+            (IReadOnlyList<MemberStatusRow> members, string? unmetCondition) = parsed.GetValue(waitOption)
+                || parsed.GetValue(votersOption) is not null
+                ? await WaitAsync(
+                    cluster, parsed.GetValue(votersOption), parsed.GetValue(timeoutOption), output, cancellationToken).ConfigureAwait(false)
                 : (await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false), null);
             if (members.All(member => member.Failure is not null))
                 throw MemberErrorAggregator.Combine(members.Select(member => member.Failure!));
-            MemberStatusRow reference = members.Where(member => member.Failure is null)
-                .MaxBy(member => (member.Leader is not null, member.Term, member.IsLeader))!;
-            Write(output, format, reference, members);
-            return unmetCondition is not null ? throw new IOException($"Timed out after {parsed.GetValue(seconds)} s: {unmetCondition}")
-                : reference.Leader is null ? 1 : 0;
+            MemberStatusRow referenceMember = members.Where(member => member.Failure is null)
+                .MaxBy(member => (member.LeaderId is not null, member.Term, member.IsLeader))!;
+            Write(output, format, referenceMember, members);
+            return unmetCondition is not null ? throw new IOException($"Timed out after {parsed.GetValue(timeoutOption)} s: {unmetCondition}")
+                : referenceMember.LeaderId is null ? 1 : 0;
         });
     }
 
     private static async Task<(IReadOnlyList<MemberStatusRow> Members, string? Missing)> WaitAsync(
-        IClusterAdmin cluster, int? voters, int seconds, ToolOutput output, CancellationToken cancellationToken)
+        IClusterAdmin cluster, int? expectedVoters, int seconds, ToolOutput output, CancellationToken cancellationToken)
     {
         long startedAt = TimeProvider.System.GetTimestamp();
         // Under load, the members are never at the same revision. So wait for a fixed goal: the highest revision at the moment when all were first
@@ -46,12 +53,12 @@ internal static class StatusCommand
         while (true)
         {
             IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
-            string? unmetCondition = FindUnmetCondition(members, voters);
+            string? unmetCondition = FindUnmetCondition(members, expectedVoters);
             if (unmetCondition is null)
             {
                 targetRevision ??= members.Max(member => member.Revision);
-                unmetCondition = members.FirstOrDefault(member => member.Revision < targetRevision) is { } lagging
-                    ? $"{lagging.Address} lacks revision {targetRevision}."
+                unmetCondition = members.FirstOrDefault(member => member.Revision < targetRevision) is { } laggingMember
+                    ? $"{laggingMember.Address} lacks revision {targetRevision}."
                     : null;
             }
             if (unmetCondition is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= seconds)
@@ -64,41 +71,43 @@ internal static class StatusCommand
     // Describes the first unmet condition. Returns null if all are met.
     private static string? FindUnmetCondition(IReadOnlyList<MemberStatusRow> members, int? expectedVoters)
     {
-        if (members.FirstOrDefault(member => member.Failure is not null) is { } unreachable)
-            return unreachable.Failure!.Message;
-        if (members.FirstOrDefault(member => !member.IsReady || member.MembershipEntry is null or { Kind: Node.MemberKind.Joining }) is { } lagging)
-            return $"{lagging.Address} is not ready. {string.Join(' ', lagging.Errors)}".TrimEnd();
-        if (members.FirstOrDefault(member => member.IsLeader) is not { } leader || members.Any(member => member.Leader != leader.Id))
+        if (members.FirstOrDefault(member => member.Failure is not null) is { } unreachableMember)
+            return unreachableMember.Failure!.Message;
+        if (members.FirstOrDefault(
+            member => !member.IsReady || member.MembershipEntry is null or { Kind: Node.MemberKind.Joining }) is { } laggingMember)
+            return $"{laggingMember.Address} is not ready. {string.Join(' ', laggingMember.Errors)}".TrimEnd();
+        if (members.FirstOrDefault(member => member.IsLeader) is not { } leader || members.Any(member => member.LeaderId != leader.Id))
             return "The members do not follow the same leader.";
-        int voters = CountVoters(members);
-        if (expectedVoters is not null && voters != expectedVoters)
-            return $"{voters} members vote, not {expectedVoters}.";
-        return leader.FailuresTolerated < (voters - 1) / 2 ? leader.Activity ?? "The leader does not report all voters as healthy yet." : null;
+        int voterCount = CountVoters(members);
+        if (expectedVoters is not null && voterCount != expectedVoters)
+            return $"{voterCount} members vote, not {expectedVoters}.";
+        return leader.FailuresTolerated < (voterCount - 1) / 2 ? leader.Activity ?? "The leader does not report all voters as healthy yet." : null;
     }
 
-    private static void Write(ToolOutput output, string format, MemberStatusRow reference, IReadOnlyList<MemberStatusRow> members)
+    private static void Write(ToolOutput output, string format, MemberStatusRow referenceMember, IReadOnlyList<MemberStatusRow> members)
     {
-        int voters = CountVoters(members);
-        int spareVoters = members.Count(member => member is { MembershipEntry.Votes: true, IsReady: true }) - (voters / 2) - 1;
+        int voterCount = CountVoters(members);
+        int spareVoters = members.Count(member => member is { MembershipEntry.Votes: true, IsReady: true }) - (voterCount / 2) - 1;
         // Prefer the leader's figure, because the leader may reach members that this tool cannot.
-        int? tolerated = reference.Leader is null ? null : reference.FailuresTolerated ?? Math.Max(0, spareVoters);
+        int? failuresTolerated = referenceMember.LeaderId is null ? null : referenceMember.FailuresTolerated ?? Math.Max(0, spareVoters);
         JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(member => Describe(member, format))];
         if (format == "json")
         {
             output.Write(format, new JsonObject
             {
-                ["cluster"] = reference.Cluster,
-                ["leader"] = reference.Leader,
-                ["voters"] = voters,
-                ["failuresTolerated"] = tolerated,
-                ["activity"] = reference.Activity,
+                ["cluster"] = referenceMember.ClusterId,
+                ["leader"] = referenceMember.LeaderId,
+                ["voters"] = voterCount,
+                ["failuresTolerated"] = failuresTolerated,
+                ["activity"] = referenceMember.Activity,
                 ["members"] = new JsonArray(rows),
             });
             return;
         }
-        string state = tolerated is null ? "and no leader" : $"of which {tolerated} more may fail";
+        string state = failuresTolerated is null ? "and no leader" : $"of which {failuresTolerated} more may fail";
         output.WriteLine(
-            $"Cluster {reference.Cluster} has {voters} {(voters == 1 ? "voter" : "voters")}, {state}. {reference.Activity}".TrimEnd());
+            $"Cluster {referenceMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {state}. {referenceMember.Activity}"
+                .TrimEnd());
         output.WriteTable(rows, Columns);
     }
 

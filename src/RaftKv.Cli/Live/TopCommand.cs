@@ -15,38 +15,38 @@ internal static class TopCommand
 
     public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
-        Option<bool> once = new("--once") { Description = "print once and exit" };
-        Command command = new("top", "monitor the members of a running cluster") { once };
+        Option<bool> onceOption = new("--once") { Description = "print once and exit" };
+        Command command = new("top", "monitor the members of a running cluster") { onceOption };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             using PeriodicTimer timer = new(TimeSpan.FromSeconds(1), TimeProvider.System);
-            (IReadOnlyList<MemberStatusRow> previous, long previousPollAt) = ([], 0);
-            bool runsOnce = parsed.GetValue(once);
+            (IReadOnlyList<MemberStatusRow> previousRows, long previousPollAt) = ([], 0);
+            bool runsOnce = parsed.GetValue(onceOption);
             do
             {
                 long polledAt = TimeProvider.System.GetTimestamp();
                 IReadOnlyList<MemberStatusRow> members = await cluster.PollStatusesAsync(cancellationToken).ConfigureAwait(false);
                 // Measure the interval, because an unreachable member makes a round take longer than a second.
                 double seconds = TimeProvider.System.GetElapsedTime(previousPollAt, polledAt).TotalSeconds;
-                JsonObject[] rows = [.. members.Select(member => Describe(member, previous, seconds))];
-                (previous, previousPollAt) = (members, polledAt);
+                JsonObject[] rows = [.. members.Select(member => Describe(member, previousRows, seconds))];
+                (previousRows, previousPollAt) = (members, polledAt);
                 if (format == "json")
                 {
                     output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
                     continue;
                 }
                 output.Write(!runsOnce && output.IsTerminal ? ClearScreen : "");
-                output.WriteTable(rows, Columns, showsEmpty: true);
+                output.WriteTable(rows, Columns, showsEmptyColumns: true);
             }
             while (!runsOnce && await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
         });
     }
 
-    private static JsonObject Describe(MemberStatusRow member, IReadOnlyList<MemberStatusRow> previous, double seconds)
+    private static JsonObject Describe(MemberStatusRow member, IReadOnlyList<MemberStatusRow> previousRows, double seconds)
     {
         if (member.Failure is { } failure)
             return new JsonObject { ["endpoint"] = member.Address, ["errors"] = failure.Message };
-        MemberStatusRow? last = previous.FirstOrDefault(other => other.Failure is null && other.Id == member.Id);
+        MemberStatusRow? previousRow = previousRows.FirstOrDefault(other => other.Failure is null && other.Id == member.Id);
         return new JsonObject
         {
             ["endpoint"] = member.Address,
@@ -55,7 +55,7 @@ internal static class TopCommand
             ["term"] = member.Term,
             ["applied"] = member.AppliedIndex,
             ["revision"] = member.Revision,
-            ["writes/s"] = last is null ? 0 : (long)Math.Round((member.Revision - last.Revision) / seconds),
+            ["writes/s"] = previousRow is null ? 0 : (long)Math.Round((member.Revision - previousRow.Revision) / seconds),
             ["MiB"] = Math.Round(member.StoreBytes / Mebibyte, 1),
             ["errors"] = string.Join(' ', member.Errors),
         };

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 namespace RaftKv.Cli.Logs;
 
 /// <summary>Writes the log in etcd's formats: one JSON object per line, or tab-separated fields for the console.</summary>
-internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> outputs, TextWriter errors) : IDisposable
+internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> outputs, TextWriter errorOutput) : IDisposable
 {
     // Relaxed escaping keeps the log readable. It is never embedded in HTML.
     private static readonly JsonWriterOptions WriterOptions = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
@@ -22,7 +22,7 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
     public IReadOnlyList<TextWriter> OwnedFiles { get; init; } = [];
 
     /// <summary>Converts the node IDs in messages to etcd member IDs.</summary>
-    public MemberIdRewriter MemberIds { get; } = new();
+    public MemberIdRewriter MemberIdRewriter { get; } = new();
 
     public bool IsEnabled(LogLevel level) => level >= minLevel && level != LogLevel.None;
 
@@ -46,13 +46,13 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
             return;
         string timestamp = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
         // Do not rewrite audit messages: a key in them must be logged unchanged, even if it contains a node ID.
-        Func<string, string> rewrite = caller == Audit.AuditTrail.Category ? static text => text : MemberIds.Rewrite;
+        Func<string, string> rewrite = caller == Audit.AuditTrail.Category ? static text => text : MemberIdRewriter.Rewrite;
         message = rewrite(message);
         // The console format writes the message without quotes, but still escapes control characters.
         string line = UsesConsoleFormat
             ? $"{timestamp}\t{NameOf(level)}\t{caller}\t{JsonEncodedText.Encode(message, WriterOptions.Encoder)}"
-                + (fields.IsEmpty ? "" : "\t" + Json(fields, rewrite))
-            : Json([("level", NameOf(level)), ("ts", timestamp), ("caller", caller), ("msg", message), .. fields], rewrite);
+                + (fields.IsEmpty ? "" : "\t" + FormatJson(fields, rewrite))
+            : FormatJson([("level", NameOf(level)), ("ts", timestamp), ("caller", caller), ("msg", message), .. fields], rewrite);
         ForEachOutput(output => output.WriteLine(line));
     }
 
@@ -63,7 +63,7 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
             outputs = [.. outputs.Except(OwnedFiles)];
     }
 
-    private static string Json(ReadOnlySpan<(string Name, object? Value)> fields, Func<string, string> rewrite)
+    private static string FormatJson(ReadOnlySpan<(string Name, object? Value)> fields, Func<string, string> rewrite)
     {
         using MemoryStream buffer = new();
         using (Utf8JsonWriter json = new(buffer, WriterOptions))
@@ -86,7 +86,7 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
                 if (TryWrite(write, output) is not { } failure)
                     _failingOutputs.Remove(output);
                 else if (_failingOutputs.Add(output))
-                    TryWrite(other => other.WriteLine($"the log cannot be written, so lines are being dropped: {failure}"), errors);
+                    TryWrite(other => other.WriteLine($"the log cannot be written, so lines are being dropped: {failure}"), errorOutput);
             }
         }
     }

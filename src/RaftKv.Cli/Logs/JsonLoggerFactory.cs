@@ -21,14 +21,15 @@ internal static class JsonLoggerFactory
         string format = values.GetText("log-format");
         if (format is not ("json" or "console" or ""))
             throw new SettingsException($"unknown log format: {format}, supported values json, console");
-        string[] names = values.GetList("log-outputs") is { Length: > 0 } listed ? [.. listed.Distinct()] : ["default"];
-        string[] paths = [.. names.Where(name => FindStandardStream(name, environment) is null)];
+        string[] outputNames = values.GetList("log-outputs") is { Length: > 0 } configuredOutputs ? [.. configuredOutputs.Distinct()] : ["default"];
+        string[] paths = [.. outputNames.Where(name => FindStandardStream(name, environment) is null)];
         LogRotationSettings? rotation = values.GetBool("enable-log-rotation")
             ? LogRotationSettings.Read(values.GetText("log-rotation-config-json"))
             : null;
         TextWriter[] files = [.. paths.Select(path => OpenFile(path, rotation))];
         return new JsonLogger(
-            minLevel, [.. files, .. names.Select(name => FindStandardStream(name, environment)).OfType<TextWriter>().Distinct()], environment.Errors)
+            minLevel, [.. files, .. outputNames.Select(name => FindStandardStream(name, environment)).OfType<TextWriter>().Distinct()],
+            environment.Errors)
         {
             UsesConsoleFormat = format == "console",
             OwnedFiles = files,

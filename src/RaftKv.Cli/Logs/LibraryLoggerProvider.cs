@@ -10,7 +10,7 @@ namespace RaftKv.Cli.Logs;
 /// </summary>
 internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) : ILoggerProvider
 {
-    private const int QueuedMax = 1000;
+    private const int QueuedEventsMax = 1000;
 
     private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan LookupInterval = TimeSpan.FromMilliseconds(50);
@@ -20,7 +20,7 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
     // When the queue is full, the oldest messages are written with the IDs known so far.
     private readonly Queue<LibraryLogEvent> _queue = [];
     private KeyValueStore? _store;
-    private bool _isLookingUp;
+    private bool _isLookingUpMemberIds;
     private DateTimeOffset _lastLookupAt;
 
     /// <summary>Starts using a store to look up member IDs.</summary>
@@ -39,7 +39,7 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
         try
         {
             foreach (EtcdMember member in await store.ListEtcdMembersAsync().ConfigureAwait(false))
-                log.MemberIds.Register(member.Id);
+                log.MemberIdRewriter.Register(member.Id);
         }
         catch (RaftKvException)
         {
@@ -70,10 +70,10 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
         lock (_lock)
         {
             _queue.Enqueue(new LibraryLogEvent(time.GetUtcNow(), level, category, id, text, fields));
-            FlushQueue(_ => _queue.Count > QueuedMax);
-            if (_queue.Count == 0 || _isLookingUp)
+            FlushQueue(_ => _queue.Count > QueuedEventsMax);
+            if (_queue.Count == 0 || _isLookingUpMemberIds)
                 return;
-            _isLookingUp = true;
+            _isLookingUpMemberIds = true;
         }
         _ = Task.Run(LookupLoopAsync);
     }
@@ -86,9 +86,9 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
             await LoadMemberIdsAsync().ConfigureAwait(false);
             lock (_lock)
             {
-                FlushQueue(first => (time.GetUtcNow() - first.Time).Duration() > LookupTimeout);
-                _isLookingUp = _queue.Count > 0;
-                if (!_isLookingUp)
+                FlushQueue(oldestEvent => (time.GetUtcNow() - oldestEvent.Time).Duration() > LookupTimeout);
+                _isLookingUpMemberIds = _queue.Count > 0;
+                if (!_isLookingUpMemberIds)
                     return;
             }
         }
@@ -98,14 +98,14 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
     // Whether all IDs in a message are known. A membership change waits for one more lookup, because a new member is recorded only just before it is
     // added.
     private bool AreIdsKnown(LibraryLogEvent logEvent) =>
-        logEvent.Nodes.All(log.MemberIds.Contains) && (!logEvent.MayMentionNewMembers || _lastLookupAt - logEvent.Time >= LookupInterval);
+        logEvent.Nodes.All(log.MemberIdRewriter.Contains) && (!logEvent.MayMentionNewMembers || _lastLookupAt - logEvent.Time >= LookupInterval);
 
     private void FlushQueue(Func<LibraryLogEvent, bool> isDue)
     {
-        while (_queue.TryPeek(out LibraryLogEvent? first) && (AreIdsKnown(first) || isDue(first)))
+        while (_queue.TryPeek(out LibraryLogEvent? oldestEvent) && (AreIdsKnown(oldestEvent) || isDue(oldestEvent)))
         {
-            foreach (NodeId node in first.Nodes)
-                log.MemberIds.RegisterFallback(node);
+            foreach (NodeId node in oldestEvent.Nodes)
+                log.MemberIdRewriter.RegisterFallback(node);
             _queue.Dequeue().WriteTo(log);
         }
     }

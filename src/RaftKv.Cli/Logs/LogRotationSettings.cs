@@ -5,11 +5,11 @@ namespace RaftKv.Cli.Logs;
 
 /// <summary>The settings for log rotation.</summary>
 /// <param name="BytesMax">The maximum size of a file.</param>
-/// <param name="DaysMax">How many days a rotated file is kept, or 0 for no limit.</param>
+/// <param name="AgeDaysMax">How many days a rotated file is kept, or 0 for no limit.</param>
 /// <param name="FilesMax">How many rotated files are kept, or 0 for no limit.</param>
 /// <param name="IsLocalTime">Whether file names use local time instead of UTC.</param>
-/// <param name="Compresses">Whether rotated files are compressed with gzip.</param>
-internal sealed record LogRotationSettings(long BytesMax, int DaysMax, int FilesMax, bool IsLocalTime, bool Compresses)
+/// <param name="CompressesRotatedFiles">Whether rotated files are compressed with gzip.</param>
+internal sealed record LogRotationSettings(long BytesMax, int AgeDaysMax, int FilesMax, bool IsLocalTime, bool CompressesRotatedFiles)
 {
     private const int MebibytesDefault = 100;
 

@@ -16,7 +16,7 @@ internal sealed class MemberIdRewriter
 
     private readonly ConcurrentDictionary<long, ulong> _etcdIds = [];
 
-    public void Register(ulong member) => _etcdIds[EtcdIds.Node(member).Value] = member;
+    public void Register(ulong etcdMemberId) => _etcdIds[EtcdIds.Node(etcdMemberId).Value] = etcdMemberId;
 
     /// <summary>Uses the node ID as the etcd ID until the real one is known.</summary>
     public void RegisterFallback(NodeId node) => _etcdIds.TryAdd(node.Value, (ulong)node.Value);

@@ -16,7 +16,7 @@ internal sealed class RotatingLogFile : TextWriter
     private readonly LogRotationSettings? _rotation;
     private readonly TimeProvider _time;
     private FileStream? _file;
-    private Task _cleanup = Task.CompletedTask;
+    private Task _cleanupTask = Task.CompletedTask;
 
     /// <exception cref="IOException">The file cannot be opened.</exception>
     public RotatingLogFile(string path, LogRotationSettings? rotation, TimeProvider time)
@@ -48,9 +48,9 @@ internal sealed class RotatingLogFile : TextWriter
             _file.Seek(0, SeekOrigin.End);
         _file.Write(bytes);
         // Report a failed cleanup once, as a write error.
-        if (_cleanup.Exception?.InnerException is { } failure)
+        if (_cleanupTask.Exception?.InnerException is { } failure)
         {
-            _cleanup = Task.CompletedTask;
+            _cleanupTask = Task.CompletedTask;
             throw new IOException($"rotated files of {_path} could not be compressed or removed: {failure.Message}", failure);
         }
     }
@@ -60,7 +60,7 @@ internal sealed class RotatingLogFile : TextWriter
         if (disposing)
         {
             _file?.Dispose();
-            _cleanup.GetAwaiter().GetResult();
+            _cleanupTask.GetAwaiter().GetResult();
         }
         base.Dispose(disposing);
     }
@@ -76,7 +76,7 @@ internal sealed class RotatingLogFile : TextWriter
         RetryingFileOperations.Move(
             _path, RotatedFilePrefix + Now.ToString(TimestampFormat, CultureInfo.InvariantCulture) + Path.GetExtension(_path));
         // Compression takes seconds, so it runs in the background. The caller may be the thread that sends heartbeats.
-        _cleanup = _cleanup.ContinueWith(_ => CleanUpRotatedFiles(), default, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
+        _cleanupTask = _cleanupTask.ContinueWith(_ => CleanUpRotatedFiles(), default, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
     }
 
     private void CleanUpRotatedFiles()
@@ -87,10 +87,10 @@ internal sealed class RotatingLogFile : TextWriter
             .Where(file => file.At is not null).OrderByDescending(file => file.At).ThenBy(file => file.path.Length))
         {
             bool isCompressed = path.EndsWith(GzipExtension, StringComparison.Ordinal);
-            bool isOld = _rotation!.DaysMax > 0 && (Now - rotatedAt!.Value).TotalDays > _rotation.DaysMax;
-            if (isOld || (_rotation.FilesMax > 0 && ++keptCount > _rotation.FilesMax))
+            bool isExpired = _rotation!.AgeDaysMax > 0 && (Now - rotatedAt!.Value).TotalDays > _rotation.AgeDaysMax;
+            if (isExpired || (_rotation.FilesMax > 0 && ++keptCount > _rotation.FilesMax))
                 RetryingFileOperations.Delete(path);
-            else if (_rotation.Compresses && !isCompressed)
+            else if (_rotation.CompressesRotatedFiles && !isCompressed)
                 Compress(path);
         }
     }
@@ -110,9 +110,9 @@ internal sealed class RotatingLogFile : TextWriter
 
     private static void Compress(string path)
     {
-        using (FileStream plain = File.OpenRead(path))
-        using (GZipStream compressed = new(OwnerOnlyFiles.Create(path + GzipExtension), CompressionLevel.Fastest))
-            plain.CopyTo(compressed);
+        using (FileStream sourceFile = File.OpenRead(path))
+        using (GZipStream gzipStream = new(OwnerOnlyFiles.Create(path + GzipExtension), CompressionLevel.Fastest))
+            sourceFile.CopyTo(gzipStream);
         RetryingFileOperations.Delete(path);
     }
 }

@@ -16,13 +16,13 @@ internal static class CheckCommand
     {
         Option<string> directory = OfflineMemberFiles.DataDirOption();
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> format = ToolOutput.FormatOption();
-        Command command = new("check", "check the files of a stopped member for damage") { directory, walDirOption, format };
+        Option<string> formatOption = ToolOutput.FormatOption();
+        Command command = new("check", "check the files of a stopped member for damage") { directory, walDirOption, formatOption };
         command.SetAction(parsed =>
         {
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
-            WalVerification? log = files.OpenLog(parsed.GetValue(walDirOption)) is { } segments
-                ? WalInspector.Verify(segments, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments))
+            WalVerification? walVerification = files.OpenLog(parsed.GetValue(walDirOption)) is { } walDirectory
+                ? WalInspector.Verify(walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments))
                 : null;
             List<string> defects = [];
             foreach ((string name, IStorageDirectory store) in files.Stores)
@@ -30,16 +30,16 @@ internal static class CheckCommand
                 CheckReport report = StoreInspector.Check(store, progress => output.ShowProgress(name, progress.Done, progress.Total));
                 defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
             }
-            bool isSound = log?.IsSound != false && defects.Count == 0;
-            output.Write(parsed.GetValue(format)!, new JsonObject
+            bool isIntact = walVerification?.IsSound != false && defects.Count == 0;
+            output.Write(parsed.GetValue(formatOption)!, new JsonObject
             {
-                ["sound"] = isSound,
+                ["sound"] = isIntact,
                 ["stores checked"] = files.Stores.Count,
-                ["log checked"] = log is not null,
-                ["log"] = new JsonArray([.. (log?.Damage ?? []).Select(damage => JsonValue.Create(damage.ToString()))]),
+                ["log checked"] = walVerification is not null,
+                ["log"] = new JsonArray([.. (walVerification?.Damage ?? []).Select(damage => JsonValue.Create(damage.ToString()))]),
                 ["store"] = new JsonArray([.. defects.Select(defect => JsonValue.Create(defect))]),
             });
-            return isSound ? 0 : 1;
+            return isIntact ? 0 : 1;
         });
         return keys.AddTo(command);
     }

@@ -23,40 +23,41 @@ internal static class ForceNewClusterCommand
         {
             Description = "applications: the ClusterId of the new cluster; start the member with it afterward",
         };
-        Option<bool> confirmed = ToolOutput.YesOption();
-        Option<string> format = ToolOutput.FormatOption();
+        Option<bool> yesOption = ToolOutput.YesOption();
+        Option<string> formatOption = ToolOutput.FormatOption();
         Command command = new("force-new-cluster", "turn one survivor into a new cluster, after the quorum is permanently lost")
         {
-            directory, walDirOption, name, confirmed, format,
+            directory, walDirOption, name, yesOption, formatOption,
         };
         command.SetAction(parsed =>
         {
-            (string dataDirectory, string? cluster) = (parsed.GetValue(directory)!, parsed.GetValue(name));
-            string store = OfflineMemberFiles.FindStoreDirectory(dataDirectory);
-            MemberIdentity? serverIdentity = store == dataDirectory ? null : MemberIdentityFile.Read(dataDirectory);
-            ValidateArguments(dataDirectory, store, serverIdentity, cluster);
-            string log = WalDirectoryLocator.Find(store, parsed.GetValue(walDirOption)) ?? throw new IOException(
+            (string dataDirectory, string? clusterName) = (parsed.GetValue(directory)!, parsed.GetValue(name));
+            string storePath = OfflineMemberFiles.FindStoreDirectory(dataDirectory);
+            MemberIdentity? serverIdentity = storePath == dataDirectory ? null : MemberIdentityFile.Read(dataDirectory);
+            ValidateArguments(dataDirectory, storePath, serverIdentity, clusterName);
+            string logPath = WalDirectoryLocator.Find(storePath, parsed.GetValue(walDirOption)) ?? throw new IOException(
                 $"The member in {dataDirectory} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
-            output.Confirm(parsed.GetValue(confirmed), Warning);
+            output.Confirm(parsed.GetValue(yesOption), Warning);
             JsonObject result = serverIdentity is null
-                ? Describe(StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = store, LogDirectory = log }, cluster!))
+                ? Describe(
+                    StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = storePath, LogDirectory = logPath }, clusterName!))
                 : new JsonObject
                 {
-                    ["member"] = $"{MemberIdentityResolver.ForceNewCluster(dataDirectory, log, serverIdentity).NodeId:x}",
+                    ["member"] = $"{MemberIdentityResolver.ForceNewCluster(dataDirectory, logPath, serverIdentity).NodeId:x}",
                     ["next"] = "start it with its flags as before",
                 };
-            output.Write(parsed.GetValue(format)!, result);
+            output.Write(parsed.GetValue(formatOption)!, result);
         });
         return command;
     }
 
-    private static void ValidateArguments(string dataDirectory, string store, MemberIdentity? serverIdentity, string? cluster)
+    private static void ValidateArguments(string dataDirectory, string storePath, MemberIdentity? serverIdentity, string? clusterName)
     {
-        if (serverIdentity is null && File.Exists(Path.Combine(store, DataDirectoryLayout.IdentityFileName)))
-            throw new SettingsException($"{store} is only part of a server's data directory; specify the whole data directory.");
-        if (serverIdentity is null && cluster is null)
+        if (serverIdentity is null && File.Exists(Path.Combine(storePath, DataDirectoryLayout.IdentityFileName)))
+            throw new SettingsException($"{storePath} is only part of a server's data directory; specify the whole data directory.");
+        if (serverIdentity is null && clusterName is null)
             throw new SettingsException("An application's new cluster needs a new name, so that the old members cannot join it; give --cluster-id.");
-        if (serverIdentity is not null && cluster is not null)
+        if (serverIdentity is not null && clusterName is not null)
             throw new SettingsException("Only an embedded store needs a new cluster ID, because a server generates one; remove --cluster-id.");
         if (serverIdentity is not null && EtcdFileChangeDetector.MayBeNewerThanStore(dataDirectory, null))
         {
@@ -66,14 +67,14 @@ internal static class ForceNewClusterCommand
         }
     }
 
-    private static JsonObject Describe(ForcedCluster forced) => new()
+    private static JsonObject Describe(ForcedCluster forcedCluster) => new()
     {
-        ["member"] = forced.NodeId.Value,
-        ["old cluster"] = forced.OldClusterId,
-        ["new cluster"] = forced.NewClusterId,
+        ["member"] = forcedCluster.NodeId.Value,
+        ["old cluster"] = forcedCluster.OldClusterId,
+        ["new cluster"] = forcedCluster.NewClusterId,
         ["groups"] = new JsonArray(
         [
-            .. forced.Groups.Select(group => new JsonObject
+            .. forcedCluster.Groups.Select(group => new JsonObject
             {
                 ["group"] = group.Group.Value,
                 ["last entry"] = group.Last.Value,

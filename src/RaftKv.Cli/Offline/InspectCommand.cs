@@ -16,25 +16,25 @@ internal static class InspectCommand
     {
         Option<string> directory = OfflineMemberFiles.DataDirOption();
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> format = ToolOutput.FormatOption();
-        Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, walDirOption, format };
+        Option<string> formatOption = ToolOutput.FormatOption();
+        Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, walDirOption, formatOption };
         command.SetAction(parsed =>
         {
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
-            JsonObject summary = files.Stores is [var only] ? Describe(only.Files, []) : new JsonObject
+            JsonObject summary = files.Stores is [var onlyStore] ? Describe(onlyStore.Files, []) : new JsonObject
             {
                 ["stores"] = new JsonArray([.. files.Stores.Select(store => Describe(store.Files, new JsonObject { ["folder"] = store.Name }))]),
             };
-            if (files.OpenLog(parsed.GetValue(walDirOption)) is { } segments)
+            if (files.OpenLog(parsed.GetValue(walDirOption)) is { } walDirectory)
             {
-                WalVerification log = WalInspector.Verify(segments);
+                WalVerification walVerification = WalInspector.Verify(walDirectory);
                 summary["log"] = new JsonArray(
-                    [.. log.Groups.Select(
+                    [.. walVerification.Groups.Select(
                         group => new JsonObject { ["first"] = group.FirstIndex, ["last"] = group.LastIndex, ["group"] = group.Group })]);
                 summary["segments"] = new JsonArray(
-                    [.. log.Segments.Select(segment => new JsonObject { ["file"] = segment.File, ["bytes"] = segment.UsedBytes })]);
+                    [.. walVerification.Segments.Select(segment => new JsonObject { ["file"] = segment.File, ["bytes"] = segment.UsedBytes })]);
             }
-            output.Write(parsed.GetValue(format)!, summary);
+            output.Write(parsed.GetValue(formatOption)!, summary);
         });
         return keys.AddTo(command);
     }

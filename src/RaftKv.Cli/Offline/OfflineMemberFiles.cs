@@ -12,9 +12,9 @@ namespace RaftKv.Cli.Offline;
 /// </summary>
 internal sealed class OfflineMemberFiles : IDisposable
 {
-    private readonly List<IDisposable> _opened = [];
+    private readonly List<IDisposable> _openResources = [];
     private readonly List<(string Name, IStorageDirectory Files)> _stores = [];
-    private string? _root;
+    private string? _rootPath;
 
     private OfflineMemberFiles(string path) => Path = path;
 
@@ -22,7 +22,7 @@ internal sealed class OfflineMemberFiles : IDisposable
     public string Path { get; }
 
     /// <summary>Whether the path is a backup instead of a member's directory.</summary>
-    public bool IsBackup => _root is null;
+    public bool IsBackup => _rootPath is null;
 
     /// <summary>Why only the first part of the backup could be read, or null.</summary>
     public string? DamageReason { get; private set; }
@@ -65,12 +65,12 @@ internal sealed class OfflineMemberFiles : IDisposable
         OfflineMemberFiles files = new(path);
         try
         {
-            ExtractedBackupFile? copy = File.Exists(path) ? ExtractedBackupFile.Open(path, path, readKeys(), allowPartial) : null;
-            if (copy is not null)
-                files._opened.Add(copy);
-            files.DamageReason = copy?.DamageReason;
-            if (StoreBackupFile.IsStoreBackup(copy?.Path ?? path))
-                files._stores.Add(("store", new StoreBackupFile(path, copy?.Path)));
+            ExtractedBackupFile? extractedBackup = File.Exists(path) ? ExtractedBackupFile.Open(path, path, readKeys(), allowPartial) : null;
+            if (extractedBackup is not null)
+                files._openResources.Add(extractedBackup);
+            files.DamageReason = extractedBackup?.DamageReason;
+            if (StoreBackupFile.IsStoreBackup(extractedBackup?.Path ?? path))
+                files._stores.Add(("store", new StoreBackupFile(path, extractedBackup?.Path)));
             else
                 files.OpenMember(FindStoreDirectory(path));
             return files;
@@ -88,36 +88,38 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <param name="walDirectory">The value of <c>--wal-dir</c>.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public IStorageDirectory? OpenLog(string? walDirectory) =>
-        _root is not null && WalDirectoryLocator.Find(_root, walDirectory) is { } log ? Track(OsDirectory.Open(log)) : null;
+        _rootPath is not null && WalDirectoryLocator.Find(_rootPath, walDirectory) is { } logPath
+            ? TrackForDisposal(OsDirectory.Open(logPath))
+            : null;
 
     /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
-    public IStorageDirectory RequireStore() => _stores is [var only] ? only.Files : throw new IOException(_stores.Count == 0
+    public IStorageDirectory RequireStore() => _stores is [var onlyStore] ? onlyStore.Files : throw new IOException(_stores.Count == 0
         ? $"{Path} holds no {MvccStore.FileName}: either its state machine is not a key-value store, or the file is lost."
         : $"{Path} holds the stores of several groups; specify the {MvccStore.FileName} of one, such as the one in {_stores[^1].Files.Path}.");
 
     public void Dispose()
     {
-        foreach (IDisposable opened in Enumerable.Reverse(_opened))
-            opened.Dispose();
+        foreach (IDisposable resource in Enumerable.Reverse(_openResources))
+            resource.Dispose();
     }
 
     private void OpenMember(string root)
     {
-        _opened.Add(Track(OsDirectory.Open(root)).Lock());
-        _root = root;
-        string groups = System.IO.Path.Combine(root, "groups");
-        string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groups) ? Directory.GetDirectories(groups) : []];
+        _openResources.Add(TrackForDisposal(OsDirectory.Open(root)).Lock());
+        _rootPath = root;
+        string groupsPath = System.IO.Path.Combine(root, "groups");
+        string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groupsPath) ? Directory.GetDirectories(groupsPath) : []];
         foreach (string folder in folders.Where(folder => File.Exists(System.IO.Path.Combine(folder, MvccStore.FileName))))
-            _stores.Add((System.IO.Path.GetRelativePath(root, folder), Track(OsDirectory.Open(folder))));
+            _stores.Add((System.IO.Path.GetRelativePath(root, folder), TrackForDisposal(OsDirectory.Open(folder))));
         // A server always has a key-value store, whereas an application may use a custom state machine.
         if (root != Path)
             RequireStore();
     }
 
-    private IStorageDirectory Track(IStorageDirectory directory)
+    private IStorageDirectory TrackForDisposal(IStorageDirectory directory)
     {
-        _opened.Add(directory);
+        _openResources.Add(directory);
         return directory;
     }
 }

@@ -14,24 +14,25 @@ internal static class SalvageCommand
     public static Command Create(ToolOutput output, BackupKeyFileOptions keys)
     {
         Option<string> directory = OfflineMemberFiles.DataDirOption();
-        Option<string> target = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
-        Option<string> format = ToolOutput.FormatOption();
+        Option<string> outputOption = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
+        Option<string> formatOption = ToolOutput.FormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
-            directory, target, format,
+            directory, outputOption, formatOption,
         };
         command.SetAction(parsed =>
         {
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), allowPartial: true);
             IStorageDirectory store = files.RequireStore();
-            using IStorageDirectory copy = OsDirectory.Open(parsed.GetValue(target)!);
-            if (copy.Exists(MvccStore.FileName))
-                throw new IOException($"{copy.Path} already holds a store; specify another folder.");
-            StoreSalvageReport report = StoreSalvage.Copy(store, copy, progress => output.ShowProgress("copying", progress.Done, progress.Total));
-            List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMeta(store, loss)).Select(Describe)];
+            using IStorageDirectory outputDirectory = OsDirectory.Open(parsed.GetValue(outputOption)!);
+            if (outputDirectory.Exists(MvccStore.FileName))
+                throw new IOException($"{outputDirectory.Path} already holds a store; specify another folder.");
+            StoreSalvageReport report = StoreSalvage.Copy(
+                store, outputDirectory, progress => output.ShowProgress("copying", progress.Done, progress.Total));
+            List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMetaPage(store, loss)).Select(Describe)];
             if (files.DamageReason is { } damage)
                 losses.Insert(0, $"The rest of {files.Path} was not read: {damage}");
-            output.Write(parsed.GetValue(format)!, new JsonObject
+            output.Write(parsed.GetValue(formatOption)!, new JsonObject
             {
                 ["complete"] = losses.Count == 0,
                 ["keys"] = report.Keys,
@@ -45,7 +46,7 @@ internal static class SalvageCommand
     }
 
     // A backup has only one checkpoint. Its second meta page is all zeros, which is not damage.
-    private static bool IsUnwrittenMeta(IStorageDirectory store, StoreSalvageLoss loss)
+    private static bool IsUnwrittenMetaPage(IStorageDirectory store, StoreSalvageLoss loss)
     {
         if (loss.Part != StoreSalvagePart.Checkpoint)
             return false;
@@ -59,7 +60,9 @@ internal static class SalvageCommand
     private static string Describe(StoreSalvageLoss loss)
     {
         static string Key(ReadOnlyMemory<byte> key, string otherwise) => key.IsEmpty ? otherwise : $"'{HttpUtility.UrlEncode(key.ToArray())}'";
-        string lost = loss.Entries == 0 ? "" : $"; {loss.Entries} entries from {Key(loss.FirstKey, "the start")} to {Key(loss.EndKey, "the end")}";
-        return $"{loss.Part} in {loss.File} at byte {loss.Offset}: {loss.Reason}{lost}";
+        string lostEntriesText = loss.Entries == 0
+            ? ""
+            : $"; {loss.Entries} entries from {Key(loss.FirstKey, "the start")} to {Key(loss.EndKey, "the end")}";
+        return $"{loss.Part} in {loss.File} at byte {loss.Offset}: {loss.Reason}{lostEntriesText}";
     }
 }

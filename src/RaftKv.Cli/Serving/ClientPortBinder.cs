@@ -23,23 +23,24 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
 
     public void Listen(KestrelServerOptions kestrel)
     {
-        ApiPortBinder ports = ApiPortBinder.ForDedicatedServer(kestrel, kestrel.ApplicationServices);
+        ApiPortBinder portBinder = ApiPortBinder.ForDedicatedServer(kestrel, kestrel.ApplicationServices);
         kestrel.AddServerHeader = false;
         if (settings.KeepAlive is var (interval, timeout))
-            (kestrel.Limits.Http2.KeepAlivePingDelay, kestrel.Limits.Http2.KeepAlivePingTimeout) = (WholeSeconds(interval), WholeSeconds(timeout));
-        foreach (ClientListenAddress listener in settings.Listeners)
+            (kestrel.Limits.Http2.KeepAlivePingDelay, kestrel.Limits.Http2.KeepAlivePingTimeout) =
+                (RoundUpToSeconds(interval), RoundUpToSeconds(timeout));
+        foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses)
         {
-            listener.RemoveStaleSocket();
+            listenAddress.RemoveStaleSocket();
             // Applies to the endpoints that are added next. It tags each connection with its listener, which requests then see as a feature.
             kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
             {
-                connection.Features.Set(listener);
+                connection.Features.Set(listenAddress);
                 return next(connection);
             }));
-            ports.Listen(listener.Address, listener.IsSecure ? tls ?? throw new UnreachableException(
+            portBinder.Listen(listenAddress.Address, listenAddress.IsSecure ? tls ?? throw new UnreachableException(
                 "A TLS port was configured without certificates.") : null);
         }
-        kestrel.Limits.Http2.MaxStreamsPerConnection = settings.StreamsMax;
+        kestrel.Limits.Http2.MaxStreamsPerConnection = settings.ConcurrentStreamsMax;
     }
 
     /// <summary>Binds a socket. As in etcd, both 0.0.0.0 and [::] accept IPv4 and IPv6.</summary>
@@ -47,12 +48,14 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
     {
         if (address is not IPEndPoint ipEndPoint)
             return SocketTransportOptions.CreateDefaultBoundListenSocket(address);
-        bool isAny = ClientListenAddress.ToDualStack(ipEndPoint) is IPEndPoint dualStack && dualStack.Address.Equals(IPAddress.IPv6Any);
-        IPEndPoint bindAddress = isAny ? new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, ipEndPoint.Port) : ipEndPoint;
+        bool isWildcardAddress = ClientListenAddress.ToDualStack(ipEndPoint) is IPEndPoint dualStack && dualStack.Address.Equals(IPAddress.IPv6Any);
+        IPEndPoint bindAddress = isWildcardAddress
+            ? new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, ipEndPoint.Port)
+            : ipEndPoint;
         Socket socket = new(bindAddress.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            if (isAny && Socket.OSSupportsIPv6)
+            if (isWildcardAddress && Socket.OSSupportsIPv6)
                 socket.DualMode = true;
             // On Unix, .NET always sets SO_REUSEADDR, and this option adds SO_REUSEPORT.
             if (settings.SharesPorts)
@@ -73,19 +76,20 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
 
     public void UseTrafficFilter(WebApplication app)
     {
-        if (_allowedHosts.Length > 0 || settings.Listeners.Any(listener => listener.TrafficKind != ClientListenAddress.GrpcAndHttp))
+        if (_allowedHosts.Length > 0
+            || settings.ClientListenAddresses.Any(listenAddress => listenAddress.TrafficKind != ClientListenAddress.GrpcAndHttp))
             app.Use(FilterRequestAsync);
     }
 
     // Kestrel checks its connections once a second, and rejects shorter intervals.
-    private static TimeSpan WholeSeconds(TimeSpan time) => TimeSpan.FromSeconds(Math.Ceiling(time.TotalSeconds));
+    private static TimeSpan RoundUpToSeconds(TimeSpan time) => TimeSpan.FromSeconds(Math.Ceiling(time.TotalSeconds));
 
     private Task FilterRequestAsync(HttpContext context, RequestDelegate next)
     {
         HttpRequest request = context.Request;
         bool isGrpc = context.GetEndpoint()?.Metadata.GetMetadata<Grpc.AspNetCore.Server.GrpcMethodMetadata>() is not null;
-        string traffic = context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind;
-        bool isServed = traffic switch
+        string trafficKind = context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind;
+        bool isServed = trafficKind switch
         {
             ClientListenAddress.Metrics => MonitoringPaths.Any(request.Path.StartsWithSegments),
             ClientListenAddress.Grpc => isGrpc,
@@ -95,7 +99,7 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
         if (!isServed)
             return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
         // Protects against DNS rebinding, where a web page's host name is made to resolve to this server.
-        bool checksHost = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && traffic != ClientListenAddress.Metrics;
+        bool checksHost = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && trafficKind != ClientListenAddress.Metrics;
         return checksHost && !_allowedHosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
             ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
             : next(context);

@@ -15,7 +15,7 @@ internal sealed class ConnectionBufferPool(long pooledBytesMax) : MemoryPool<byt
 {
     private const int BlockBytes = 16 * 1024;
 
-    private readonly ConcurrentQueue<Block> _free = new();
+    private readonly ConcurrentQueue<Block> _freeBlocks = new();
     private long _pooledBytes;
 
     public override int MaxBufferSize => BlockBytes;
@@ -25,7 +25,7 @@ internal sealed class ConnectionBufferPool(long pooledBytesMax) : MemoryPool<byt
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(minBufferSize, BlockBytes);
-        if (!_free.TryDequeue(out Block? block))
+        if (!_freeBlocks.TryDequeue(out Block? block))
             return new Block(this);
         Interlocked.Add(ref _pooledBytes, -BlockBytes);
         return block;
@@ -39,7 +39,7 @@ internal sealed class ConnectionBufferPool(long pooledBytesMax) : MemoryPool<byt
     private void Return(Block block)
     {
         if (Interlocked.Add(ref _pooledBytes, BlockBytes) <= pooledBytesMax)
-            _free.Enqueue(block);
+            _freeBlocks.Enqueue(block);
         else
             Interlocked.Add(ref _pooledBytes, -BlockBytes);
     }

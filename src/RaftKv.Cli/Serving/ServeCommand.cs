@@ -12,7 +12,7 @@ internal static class ServeCommand
     {
         if (args.Any(arg => arg is "--version" or "-version"))
         {
-            environment.Output.Write(VersionText.Text(environment.Variables["ETCD_STATED_VERSION"] as string));
+            environment.Output.Write(VersionText.Format(environment.Variables["ETCD_STATED_VERSION"] as string));
             return 0;
         }
         if (args.Any(arg => arg is "--help" or "-help" or "-h"))

@@ -27,30 +27,30 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
                 _ = settings.InitialCluster;
             OwnerOnlyFiles.CreateDirectory(settings.DataDirectory);
             using LibraryLoggerProvider loggerProvider = new(log, TimeProvider.System);
-            using ILoggerFactory loggers = LoggerFactory.Create(logging => ApiHost.AddLogFilters(logging.AddProvider(loggerProvider)));
+            using ILoggerFactory loggerFactory = LoggerFactory.Create(logging => ApiHost.AddLogFilters(logging.AddProvider(loggerProvider)));
             using IDisposable? tracing = settings.Tracing?.Start();
             LogStartup();
-            ICertificateSource? certificates = settings.Tls.ForPeers(settings.Peers, loggers.CreateLogger<PemCertificateSource>());
+            ICertificateSource? certificates = settings.Tls.ForPeers(settings.PeerUrlResolver, loggerFactory.CreateLogger<PemCertificateSource>());
             EtcdTls? clientTls = settings.Tls.ForClients();
-            ClientPortBinder ports = new(settings, clientTls);
+            ClientPortBinder portBinder = new(settings, clientTls);
             await new EtcdDirectoryImporter(settings, certificates, log).RunAsync().ConfigureAwait(false);
             MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates).ConfigureAwait(false);
             IReadOnlyList<EtcdMember> initialMembers = settings.InitialMembers(identity);
             foreach (EtcdMember initialMember in initialMembers.Where(
                 initialMember => identity.FounderUrls is not null || initialMember.Id > long.MaxValue))
-                log.MemberIds.Register(initialMember.Id);
-            KeyValueStoreOptions options = settings.CreateStoreOptions(identity, certificates, loggers);
+                log.MemberIdRewriter.Register(initialMember.Id);
+            KeyValueStoreOptions options = settings.CreateStoreOptions(identity, certificates, loggerFactory);
             if (settings.LogDirectory is not null && options.LogDirectory is null)
                 WarnWalDirUnused();
             await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stop).ConfigureAwait(false);
             // Use the store's peer URLs before the initial ones, because an initial member's URL may have switched to TLS since the bootstrap.
-            settings.Peers.Attach(store);
-            settings.Peers.AddFallbacks(initialMembers);
+            settings.PeerUrlResolver.Attach(store);
+            settings.PeerUrlResolver.AddFallbacks(initialMembers);
             await loggerProvider.AttachAsync(store).ConfigureAwait(false);
-            store.Diagnostics.NameOf = log.MemberIds.Format;
+            store.Diagnostics.NameOf = log.MemberIdRewriter.Format;
             if (clientTls is not null)
                 store.Diagnostics.AddCertificates("clients", () => ReadCertificates(clientTls));
-            await using WebApplication app = ApiHost.Build(settings, store, initialMembers, ports, loggers);
+            await using WebApplication app = ApiHost.Build(settings, store, initialMembers, portBinder, loggerFactory);
             return await ServeAsync(store, app, loggerProvider).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -91,8 +91,8 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
     {
         log.Info("starting an etcd server", ("etcd-version", settings.Version), ("raftkv-version", VersionText.ProductVersion),
             ("name", settings.Name), ("data-dir", settings.DataDirectory));
-        foreach ((string flag, int used) in settings.ClampedFlags)
-            log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", used));
+        foreach ((string flag, int effectiveValue) in settings.ClampedFlags)
+            log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", effectiveValue));
         if (settings.BackupFolderInDataDirectory is { } folder)
             log.Warn("--backup-folder is inside the data directory, and is lost with it; use another disk or a bucket", ("backup-folder", folder));
         string[] ignoredSettings = [.. settings.IgnoredSettings.GroupBy(setting => setting.Reason, setting => setting.Name)
@@ -105,7 +105,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
     private async Task<int> ServeAsync(KeyValueStore store, WebApplication app, LibraryLoggerProvider loggerProvider)
     {
         IHostApplicationLifetime lifetime = app.Services.GetRequiredService<IHostApplicationLifetime>();
-        using ShutdownSignalHandler signals = new(signal =>
+        using ShutdownSignalHandler signalHandler = new(signal =>
         {
             log.Info("received signal; shutting down", ("signal", signal));
             lifetime.StopApplication();
@@ -120,16 +120,17 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             return 0;
         }
         log.Info("now serving peer/client/metrics", ("local-member-id", store.Status.NodeId));
-        foreach (ClientListenAddress listener in settings.Listeners.Where(listener => listener.TrafficKind == ClientListenAddress.Metrics))
-            log.Info("serving metrics", ("address", listener.Address));
-        Task shutdown = Task.WhenAny(Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lifetime.ApplicationStopping), store.Completion);
-        Task serving = app.WaitUntilEtcdApiServesAsync();
-        if (await Task.WhenAny(serving, shutdown).ConfigureAwait(false) == serving && serving.IsCompletedSuccessfully)
+        foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses.Where(
+            listenAddress => listenAddress.TrafficKind == ClientListenAddress.Metrics))
+            log.Info("serving metrics", ("address", listenAddress.Address));
+        Task shutdownTask = Task.WhenAny(Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lifetime.ApplicationStopping), store.Completion);
+        Task apiReadyTask = app.WaitUntilEtcdApiServesAsync();
+        if (await Task.WhenAny(apiReadyTask, shutdownTask).ConfigureAwait(false) == apiReadyTask && apiReadyTask.IsCompletedSuccessfully)
         {
             await loggerProvider.LoadMemberIdsAsync().ConfigureAwait(false);
-            await ReportWhenReadyAsync(store, shutdown).ConfigureAwait(false);
+            await ReportWhenReadyAsync(store, shutdownTask).ConfigureAwait(false);
         }
-        await shutdown.ConfigureAwait(false);
+        await shutdownTask.ConfigureAwait(false);
         bool hasFailed = store.Completion.IsFaulted;
         SystemdNotifier.Send("STOPPING=1");
         // Members that stop together then keep their quorum until all have drained and the last backup is saved.
@@ -143,11 +144,11 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
 
     // A rolling restart under systemd stops the next member when this member reports ready. So report ready only once this member is part of the
     // quorum.
-    private async Task ReportWhenReadyAsync(KeyValueStore store, Task shutdown)
+    private async Task ReportWhenReadyAsync(KeyValueStore store, Task shutdownTask)
     {
-        while (!store.Status.IsReady && !shutdown.IsCompleted)
-            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System), shutdown).ConfigureAwait(false);
-        if (!shutdown.IsCompleted)
+        while (!store.Status.IsReady && !shutdownTask.IsCompleted)
+            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System), shutdownTask).ConfigureAwait(false);
+        if (!shutdownTask.IsCompleted)
             ReportReady(store);
     }
 
@@ -157,10 +158,11 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         log.Info("published local member to cluster through raft", ("local-member-id", store.Status.NodeId));
         log.Info("enabled capabilities for version", ("cluster-version", Version.Parse(settings.Version).ToString(2)));
         log.Info("ready to serve client requests");
-        foreach (ClientListenAddress listener in settings.Listeners.Where(listener => listener.TrafficKind != ClientListenAddress.Metrics))
+        foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses.Where(
+            listenAddress => listenAddress.TrafficKind != ClientListenAddress.Metrics))
         {
-            log.Info(listener.IsSecure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
-                ("traffic", listener.TrafficKind), ("address", listener.Address));
+            log.Info(listenAddress.IsSecure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
+                ("traffic", listenAddress.TrafficKind), ("address", listenAddress.Address));
         }
         SystemdNotifier.Send("READY=1");
     }
@@ -179,12 +181,12 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
 
     private static string Describe(Exception error)
     {
-        const string InUse = "address already in use";
+        const string AddressInUseMessage = "address already in use";
         for (Exception? cause = error; cause is not null; cause = cause.InnerException)
         {
             if (cause is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse }
-                && !error.Message.Contains(InUse, StringComparison.Ordinal))
-                return $"{error.Message} (bind: {InUse})";
+                && !error.Message.Contains(AddressInUseMessage, StringComparison.Ordinal))
+                return $"{error.Message} (bind: {AddressInUseMessage})";
         }
         return error.Message;
     }

@@ -14,7 +14,7 @@ internal static class AdvertisedUrlResolver
     public static string[] ForClients(FlagValues values) => Read(values, "advertise-client-urls", "listen-client-urls");
 
     private static string[] Read(FlagValues values, string advertiseFlag, string listenFlag) =>
-        !values.IsSet(advertiseFlag) && values.GetUrls(listenFlag) is [var first, ..] && new Uri(first) is { Host: "0.0.0.0" } wildcard
+        !values.IsSet(advertiseFlag) && values.GetUrls(listenFlag) is [var firstUrl, ..] && new Uri(firstUrl) is { Host: "0.0.0.0" } wildcard
             && DefaultAddress() is { } address
             ? [$"http://{address}:{wildcard.Port}"]
             : values.GetUrls(advertiseFlag);

@@ -20,12 +20,12 @@ internal sealed record AutoCompactionSettings(long RetainedRevisions, TimeSpan R
         if (mode == "revision" && number is { } revisions)
             return new AutoCompactionSettings(Math.Max(0, revisions), TimeSpan.Zero, RevisionModeInterval);
         // A number alone means hours.
-        TimeSpan time = GoFlagParser.ParseDuration(number is null ? retention : $"{number}h")
+        TimeSpan retentionTime = GoFlagParser.ParseDuration(number is null ? retention : $"{number}h")
             ?? throw new SettingsException($"error parsing auto-compaction-retention: \"{retention}\"; write hours, or a duration such as 30m");
         // In revision mode, etcd reads a duration's nanoseconds as the number of revisions, which in effect keeps everything.
-        if (time <= TimeSpan.Zero || mode == "revision")
+        if (retentionTime <= TimeSpan.Zero || mode == "revision")
             return new AutoCompactionSettings(0, TimeSpan.Zero, TimeSpan.Zero);
-        time = TimeSpan.FromTicks(Math.Max(time.Ticks, StoreOptionLimits.HistoryRetentionTicksMin));
-        return new AutoCompactionSettings(0, time, time < PeriodicIntervalMax ? time : PeriodicIntervalMax);
+        retentionTime = TimeSpan.FromTicks(Math.Max(retentionTime.Ticks, StoreOptionLimits.HistoryRetentionTicksMin));
+        return new AutoCompactionSettings(0, retentionTime, retentionTime < PeriodicIntervalMax ? retentionTime : PeriodicIntervalMax);
     }
 }

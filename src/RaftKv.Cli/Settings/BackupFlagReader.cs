@@ -13,11 +13,12 @@ internal static class BackupFlagReader
     {
         if (values.GetTextOrNull(folderFlag) is null)
         {
-            return OptionsFlagBinder<T>.All.FirstOrDefault(flag => flag.Name != folderFlag && values.IsSet(flag.Name)) is { } setFlag
-                ? throw new SettingsException($"--{setFlag.Name} needs --{folderFlag}")
+            return OptionsFlagBinder<T>.FlagDefinitions.FirstOrDefault(
+                flag => flag.Name != folderFlag && values.IsSet(flag.Name)) is { } specifiedFlag
+                ? throw new SettingsException($"--{specifiedFlag.Name} needs --{folderFlag}")
                 : null;
         }
-        if (values.ConfigFilePath is not null && OptionsFlagBinder<T>.All.FirstOrDefault(
+        if (values.ConfigFilePath is not null && OptionsFlagBinder<T>.FlagDefinitions.FirstOrDefault(
             flag => flag.Kind == FlagKind.Duration && values.GetDuration(flag.Name).TotalMilliseconds < 10) is { Name: var name })
         {
             throw new SettingsException(
@@ -30,9 +31,10 @@ internal static class BackupFlagReader
     /// <summary>Validates the folders or URLs. Returns the error message, or null.</summary>
     public static string? Validate(FlagValues values)
     {
-        (string? backup, string? restore) = (values.GetTextOrNull("backup-folder"), values.GetTextOrNull("restore-folder"));
-        return BucketUrl.Validate("--backup-folder", backup) ?? LocalPathValidator.FindError("--backup-folder", BucketUrl.PathOrNull(backup))
-            ?? BucketUrl.Validate("--restore-folder", restore)
-            ?? LocalPathValidator.FindErrorUnlessExists("--restore-folder", BucketUrl.PathOrNull(restore));
+        (string? backupFolder, string? restoreFolder) = (values.GetTextOrNull("backup-folder"), values.GetTextOrNull("restore-folder"));
+        return BucketUrl.Validate("--backup-folder", backupFolder)
+            ?? LocalPathValidator.FindError("--backup-folder", BucketUrl.PathOrNull(backupFolder))
+            ?? BucketUrl.Validate("--restore-folder", restoreFolder)
+            ?? LocalPathValidator.FindErrorUnlessExists("--restore-folder", BucketUrl.PathOrNull(restoreFolder));
     }
 }

@@ -5,7 +5,7 @@ using RaftKv.Encryption;
 namespace RaftKv.Cli.Settings;
 
 /// <summary>The options for the backup encryption keys, of the server and of every command that reads or writes backups.</summary>
-internal sealed class BackupKeyFileOptions(IDictionary variables)
+internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
 {
     public const string CurrentKeyFlag = "backup-encryption-key-file";
     public const string PreviousKeyFlag = "previous-backup-encryption-key-file";
@@ -60,5 +60,5 @@ internal sealed class BackupKeyFileOptions(IDictionary variables)
             ?? FromFile($"ETCD_{variableSuffix}") ?? FromText($"RaftKv__{setting}");
     }
 
-    private string? ReadVariable(string name) => variables[name] is string { Length: > 0 } value ? value : null;
+    private string? ReadVariable(string name) => environmentVariables[name] is string { Length: > 0 } value ? value : null;
 }

@@ -17,22 +17,22 @@ internal sealed record ClientListenAddress(EndPoint Address, bool IsSecure, stri
 
     public static ClientListenAddress[] Read(FlagValues values)
     {
-        string[] http = values.GetUrls("listen-client-http-urls");
+        string[] httpUrls = values.GetUrls("listen-client-http-urls");
         if (values.GetUrls("listen-client-urls").Length == 0)
             throw new SettingsException("--listen-client-urls is empty; give an address, or remove the flag");
-        ClientListenAddress[] all =
+        ClientListenAddress[] addresses =
         [
-            .. values.GetUrls("listen-client-urls").Select(url => FromUrl(url, http.Length == 0 ? GrpcAndHttp : Grpc)),
-            .. http.Select(url => FromUrl(url, Http)),
+            .. values.GetUrls("listen-client-urls").Select(url => FromUrl(url, httpUrls.Length == 0 ? GrpcAndHttp : Grpc)),
+            .. httpUrls.Select(url => FromUrl(url, Http)),
             .. values.GetUrls("listen-metrics-urls").Select(url => FromUrl(url, Metrics)),
         ];
         // Remove duplicates: localhost is the same socket as 127.0.0.1, and 0.0.0.0 the same as [::].
-        return [.. all.DistinctBy(listener => listener with { Address = ToDualStack(listener.Address) })];
+        return [.. addresses.DistinctBy(listener => listener with { Address = ToDualStack(listener.Address) })];
     }
 
     /// <summary>Maps 0.0.0.0 to the dual-stack address [::]. Other addresses are returned unchanged.</summary>
     public static EndPoint ToDualStack(EndPoint address) =>
-        address is IPEndPoint any && any.Address.Equals(IPAddress.Any) ? new IPEndPoint(IPAddress.IPv6Any, any.Port) : address;
+        address is IPEndPoint ipEndPoint && ipEndPoint.Address.Equals(IPAddress.Any) ? new IPEndPoint(IPAddress.IPv6Any, ipEndPoint.Port) : address;
 
     /// <summary>Removes the file of a unix socket that a killed server left behind.</summary>
     public void RemoveStaleSocket()
@@ -50,13 +50,13 @@ internal sealed record ClientListenAddress(EndPoint Address, bool IsSecure, stri
         }
     }
 
-    private static ClientListenAddress FromUrl(string url, string traffic)
+    private static ClientListenAddress FromUrl(string url, string trafficKind)
     {
         if (url.Split("://", 2) is not [("unix" or "unixs") and var scheme, var path])
-            return new ClientListenAddress(EtcdUrlParser.ToListenAddress(url), EtcdUrlParser.IsSecure(url), traffic);
+            return new ClientListenAddress(EtcdUrlParser.ToListenAddress(url), EtcdUrlParser.IsSecure(url), trafficKind);
         try
         {
-            return new ClientListenAddress(new UnixDomainSocketEndPoint(path), scheme == "unixs", traffic);
+            return new ClientListenAddress(new UnixDomainSocketEndPoint(path), scheme == "unixs", trafficKind);
         }
         catch (ArgumentOutOfRangeException)
         {

@@ -12,15 +12,15 @@ internal static class EtcdUrlParser
     {
         foreach (string url in Split(text))
         {
-            if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) || !Schemes.Contains(parsed.Scheme))
+            if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? uri) || !Schemes.Contains(uri.Scheme))
                 return $"URL scheme must be http, https, unix, or unixs: {url}";
-            if (parsed.Scheme is "unix" or "unixs")
+            if (uri.Scheme is "unix" or "unixs")
                 continue;
-            string authority = url[(parsed.Scheme.Length + 3)..].TrimEnd('/');
+            string authority = url[(uri.Scheme.Length + 3)..].TrimEnd('/');
             if (authority.Contains('/', StringComparison.Ordinal))
                 return $"URL must not contain a path: {url}";
-            int colon = authority.LastIndexOf(':');
-            if (colon < 0 || authority.EndsWith(']') || !ushort.TryParse(authority[(colon + 1)..], out _))
+            int colonIndex = authority.LastIndexOf(':');
+            if (colonIndex < 0 || authority.EndsWith(']') || !ushort.TryParse(authority[(colonIndex + 1)..], out _))
                 return $"URL address does not have the form \"host:port\": {url}";
         }
         return null;
@@ -37,24 +37,24 @@ internal static class EtcdUrlParser
     /// <summary>Returns the address to bind for a URL. The host must be an IP address or localhost.</summary>
     public static IPEndPoint ToListenAddress(string url)
     {
-        Uri parsed = new(url);
-        if (parsed.Scheme is "unix" or "unixs")
+        Uri uri = new(url);
+        if (uri.Scheme is "unix" or "unixs")
             throw new SettingsException($"unix sockets are supported only for clients; listen on an IP address instead of {url}");
-        if (parsed.IdnHost == "localhost")
-            return new IPEndPoint(IPAddress.Loopback, parsed.Port);
-        return IPAddress.TryParse(parsed.IdnHost, out IPAddress? address)
-            ? new IPEndPoint(address, parsed.Port)
+        if (uri.IdnHost == "localhost")
+            return new IPEndPoint(IPAddress.Loopback, uri.Port);
+        return IPAddress.TryParse(uri.IdnHost, out IPAddress? address)
+            ? new IPEndPoint(address, uri.Port)
             : throw new SettingsException($"expected IP in URL for binding ({url})");
     }
 
     /// <summary>Returns the address to dial for a URL.</summary>
     public static EndPoint ToDialAddress(string url)
     {
-        Uri parsed = new(url);
-        if (parsed.IdnHost == "localhost")
-            return new IPEndPoint(IPAddress.Loopback, parsed.Port);
-        return IPAddress.TryParse(parsed.IdnHost, out IPAddress? address)
-            ? new IPEndPoint(address, parsed.Port)
-            : new DnsEndPoint(parsed.IdnHost, parsed.Port);
+        Uri uri = new(url);
+        if (uri.IdnHost == "localhost")
+            return new IPEndPoint(IPAddress.Loopback, uri.Port);
+        return IPAddress.TryParse(uri.IdnHost, out IPAddress? address)
+            ? new IPEndPoint(address, uri.Port)
+            : new DnsEndPoint(uri.IdnHost, uri.Port);
     }
 }

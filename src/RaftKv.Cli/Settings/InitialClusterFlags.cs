@@ -25,20 +25,20 @@ internal sealed class InitialClusterFlags
         if (ownUrls.Length == 0)
             throw new SettingsException("--initial-advertise-peer-urls is empty; give an address, or remove the flag");
         bool isSingleMember = !values.IsSet("initial-cluster") || values.GetText("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
-        Dictionary<string, SortedSet<string>> cluster = isSingleMember
+        Dictionary<string, SortedSet<string>> peerUrlsByName = isSingleMember
             ? new() { [name] = new SortedSet<string>(ownUrls, StringComparer.Ordinal) }
             : Parse(values.GetText("initial-cluster"), allowsUnnamed: values.GetText("initial-cluster-state") == "existing");
-        if (!cluster.TryGetValue(name, out SortedSet<string>? listedUrls))
+        if (!peerUrlsByName.TryGetValue(name, out SortedSet<string>? listedUrls))
             throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
-        if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } duplicate)
-            throw new SettingsException($"--initial-cluster has the duplicate url {duplicate}; give each member a unique address");
+        if (peerUrlsByName.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } duplicateUrl)
+            throw new SettingsException($"--initial-cluster has the duplicate url {duplicateUrl}; give each member a unique address");
         // A joining member is not checked, because its address was recorded when it was added.
-        bool keepsDefault = !values.IsSet("initial-advertise-peer-urls") && listedUrls.SetEquals([FlagTable.DefaultPeerUrls]);
-        if (values.GetText("initial-cluster-state") != "existing" && !keepsDefault)
+        bool usesDefaultPeerUrls = !values.IsSet("initial-advertise-peer-urls") && listedUrls.SetEquals([FlagTable.DefaultPeerUrls]);
+        if (values.GetText("initial-cluster-state") != "existing" && !usesDefaultPeerUrls)
             RequireMatchingUrls(name, listedUrls, ownUrls);
         string token = values.GetText("initial-cluster-token");
-        EtcdMember[] all = [.. cluster.Select(member => CreateMember([.. member.Value], token))];
-        return new InitialClusterFlags(all.First(member => member.PeerUrls.SequenceEqual(listedUrls)), all);
+        EtcdMember[] initialMembers = [.. peerUrlsByName.Select(member => CreateMember([.. member.Value], token))];
+        return new InitialClusterFlags(initialMembers.First(member => member.PeerUrls.SequenceEqual(listedUrls)), initialMembers);
     }
 
     /// <summary>Reads members with their addresses, written as <c>name=url,name=url</c>.</summary>
@@ -47,18 +47,19 @@ internal sealed class InitialClusterFlags
     /// <exception cref="SettingsException">The text is malformed.</exception>
     public static Dictionary<string, SortedSet<string>> Parse(string text, bool allowsUnnamed = false)
     {
-        Dictionary<string, SortedSet<string>> cluster = [];
+        Dictionary<string, SortedSet<string>> peerUrlsByName = [];
         foreach (string part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
-            int separator = part.IndexOf('=', StringComparison.Ordinal);
-            if (separator < (allowsUnnamed ? 0 : 1) || separator == part.Length - 1 || EtcdUrlParser.Validate(part[(separator + 1)..]) is not null)
+            int separatorIndex = part.IndexOf('=', StringComparison.Ordinal);
+            if (separatorIndex < (allowsUnnamed ? 0 : 1) || separatorIndex == part.Length - 1
+                || EtcdUrlParser.Validate(part[(separatorIndex + 1)..]) is not null)
                 throw new SettingsException($"error setting up initial cluster: \"{part}\" is not of the form name=http://host:port");
-            string name = separator > 0 ? part[..separator] : part;
-            if (!cluster.TryGetValue(name, out SortedSet<string>? urls))
-                cluster.Add(name, urls = new SortedSet<string>(StringComparer.Ordinal));
-            urls.Add(part[(separator + 1)..].TrimEnd('/'));
+            string name = separatorIndex > 0 ? part[..separatorIndex] : part;
+            if (!peerUrlsByName.TryGetValue(name, out SortedSet<string>? urls))
+                peerUrlsByName.Add(name, urls = new SortedSet<string>(StringComparer.Ordinal));
+            urls.Add(part[(separatorIndex + 1)..].TrimEnd('/'));
         }
-        return cluster;
+        return peerUrlsByName;
     }
 
     // Rejects other sources of the initial members, such as discovery. If they were ignored, each member would bootstrap a cluster of its own.
@@ -69,10 +70,11 @@ internal sealed class InitialClusterFlags
         if (values.ConfigFilePath is null || values.IsSet("initial-cluster"))
             return;
         static string Normalize(string name) => string.Concat(name.Where(char.IsLetter)).ToUpperInvariant();
-        foreach (string intended in FlagTable.DiscoveryFlags().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
+        foreach (string intendedFlag in FlagTable.DiscoveryFlags().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
         {
-            if (values.Ignored.Find(other =>
-                Normalize(other.Name) == Normalize(intended) || other.Name == FlagDefinition.ToVariableName(intended)) is ({ } name, var reason))
+            if (values.IgnoredSettings.Find(other =>
+                Normalize(other.Name) == Normalize(intendedFlag)
+                    || other.Name == FlagDefinition.ToVariableName(intendedFlag)) is ({ } name, var reason))
             {
                 throw new SettingsException(
                     $"{name} would be ignored ({reason}), so the server could bootstrap a cluster with the wrong members; set initial-cluster in "
@@ -85,15 +87,15 @@ internal sealed class InitialClusterFlags
     private static void RequireMatchingUrls(string name, IEnumerable<string> listedUrls, string[] ownUrls)
     {
         Dictionary<string, EndPoint[]> addresses = listedUrls.Union(ownUrls).ToDictionary(url => url, ResolveAddresses);
-        bool IsAmong(string url, IEnumerable<string> others) => others.Any(other => addresses[other].Intersect(addresses[url]).Any());
-        string missing = string.Join(',', listedUrls.Where(url => !IsAmong(url, ownUrls)).Select(url => $"{name}={url}"));
-        if (missing.Length == 0 && ownUrls.All(url => IsAmong(url, listedUrls)))
+        bool IsAmong(string url, IEnumerable<string> otherUrls) => otherUrls.Any(other => addresses[other].Intersect(addresses[url]).Any());
+        string missingUrlsText = string.Join(',', listedUrls.Where(url => !IsAmong(url, ownUrls)).Select(url => $"{name}={url}"));
+        if (missingUrlsText.Length == 0 && ownUrls.All(url => IsAmong(url, listedUrls)))
             return;
-        string all = string.Join(',', ownUrls);
+        string ownUrlsText = string.Join(',', ownUrls);
         string entries = string.Join(',', listedUrls.Select(url => $"{name}={url}"));
-        throw new SettingsException(missing.Length > 0
-            ? $"--initial-cluster has {missing} but missing from --initial-advertise-peer-urls={all}"
-            : $"--initial-advertise-peer-urls has {all} but missing from --initial-cluster={entries}");
+        throw new SettingsException(missingUrlsText.Length > 0
+            ? $"--initial-cluster has {missingUrlsText} but missing from --initial-advertise-peer-urls={ownUrlsText}"
+            : $"--initial-advertise-peer-urls has {ownUrlsText} but missing from --initial-cluster={entries}");
     }
 
     private static EndPoint[] ResolveAddresses(string url)

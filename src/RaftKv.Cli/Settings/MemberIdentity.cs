@@ -22,12 +22,12 @@ internal sealed record MemberIdentity(string StoreName, long NodeId, bool Joined
     public Dictionary<ulong, string[]>? FounderUrls { get; init; }
 
     /// <summary>Returns the initial members for the etcd API. Without <c>FounderUrls</c>, IDs and URLs are derived from <c>Founders</c>.</summary>
-    public EtcdMember[] Members() => FounderUrls is null
+    public EtcdMember[] GetInitialMembers() => FounderUrls is null
         ? [.. Founders.Select(initialMember => new EtcdMember { Id = (ulong)initialMember.Key, PeerUrls = [$"http://{initialMember.Value}"] })]
         : [.. FounderUrls.Select(initialMember => new EtcdMember { Id = initialMember.Key, PeerUrls = initialMember.Value })];
 
     /// <summary>Returns the initial members for the store's options.</summary>
-    public Dictionary<NodeId, EndPoint> Addresses() => Founders.ToDictionary(
+    public Dictionary<NodeId, EndPoint> GetInitialAddresses() => Founders.ToDictionary(
         initialMember => new NodeId(initialMember.Key),
         initialMember => MemberEndPoint.TryParse(initialMember.Value, out EndPoint? address)
             ? address

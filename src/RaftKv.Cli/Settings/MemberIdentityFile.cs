@@ -30,12 +30,12 @@ internal sealed partial class MemberIdentityFile : JsonSerializerContext
 
     /// <summary>Writes the identity atomically.</summary>
     public static void Write(string dataDirectory, MemberIdentity identity) =>
-        WriteInto(Path.GetDirectoryName(DataDirectoryLayout.IdentityPath(dataDirectory))!, identity);
+        WriteToStoreDirectory(Path.GetDirectoryName(DataDirectoryLayout.IdentityPath(dataDirectory))!, identity);
 
     /// <summary>Writes the identity atomically into a given store directory, such as one that is still being staged.</summary>
-    public static void WriteInto(string store, MemberIdentity identity)
+    public static void WriteToStoreDirectory(string storePath, MemberIdentity identity)
     {
-        OwnerOnlyFiles.CreateDirectory(store);
-        OwnerOnlyFiles.Write(Path.Combine(store, Name), JsonSerializer.SerializeToUtf8Bytes(identity, Default.MemberIdentity));
+        OwnerOnlyFiles.CreateDirectory(storePath);
+        OwnerOnlyFiles.Write(Path.Combine(storePath, Name), JsonSerializer.SerializeToUtf8Bytes(identity, Default.MemberIdentity));
     }
 }

@@ -17,10 +17,10 @@ internal sealed class PeerUrlResolver
     public PeerUrlResolver(FlagValues values)
     {
         _listeners = [.. values.GetUrls("listen-peer-urls").Select(url => (EtcdUrlParser.ToListenAddress(url), EtcdUrlParser.IsSecure(url)))];
-        IPEndPoint[] all = [.. _listeners.Select(listener => listener.Address).Distinct()];
+        IPEndPoint[] distinctAddresses = [.. _listeners.Select(listener => listener.Address).Distinct()];
         ListenAddresses =
         [
-            .. all.Where(endPoint => !all.Any(other => Covers(other, endPoint) && !Covers(endPoint, other)))
+            .. distinctAddresses.Where(endPoint => !distinctAddresses.Any(other => Covers(other, endPoint) && !Covers(endPoint, other)))
                 .OrderBy(endPoint => IPAddress.IsLoopback(endPoint.Address)),
         ];
         if (ListenAddresses.Count == 0)
@@ -47,12 +47,13 @@ internal sealed class PeerUrlResolver
         : _listeners.All(listener => listener.IsSecure);
 
     /// <summary>Whether a listening socket of this member requires TLS, because all URLs that it serves use https.</summary>
-    public bool RequiresTlsAt(EndPoint socket) => _listeners.Any(listener => listener.IsSecure)
-        && !_listeners.Any(listener => !listener.IsSecure && socket is IPEndPoint endPoint && Covers(listener.Address, endPoint));
+    public bool RequiresTlsAt(EndPoint localAddress) => _listeners.Any(listener => listener.IsSecure)
+        && !_listeners.Any(listener => !listener.IsSecure && localAddress is IPEndPoint endPoint && Covers(listener.Address, endPoint));
 
     // A wildcard address covers both IPv4 and IPv6.
-    private static bool Covers(IPEndPoint bound, IPEndPoint endPoint) => bound.Port == endPoint.Port
-        && (bound.Address.Equals(endPoint.Address) || bound.Address.Equals(IPAddress.Any) || bound.Address.Equals(IPAddress.IPv6Any));
+    private static bool Covers(IPEndPoint boundAddress, IPEndPoint endPoint) => boundAddress.Port == endPoint.Port
+        && (boundAddress.Address.Equals(endPoint.Address) || boundAddress.Address.Equals(IPAddress.Any)
+            || boundAddress.Address.Equals(IPAddress.IPv6Any));
 
     private IReadOnlyList<string> UrlsOf(EndPoint address) =>
         ReadRecordedUrls().Concat(_fallbackUrls).FirstOrDefault(urls => urls.Any(url => address.Equals(PeerUrl.Address(url)))) ?? [];

@@ -21,8 +21,8 @@ internal sealed class ServerSettings
 
     private readonly FlagValues _values;
     private readonly AutoCompactionSettings _autoCompaction;
-    private readonly BackupOptions? _backup;
-    private readonly RestoreOptions? _restore;
+    private readonly BackupOptions? _backupOptions;
+    private readonly RestoreOptions? _restoreOptions;
     private readonly (string? Current, string? Previous) _backupKeys;
 
     /// <exception cref="SettingsException">The flags contradict each other, or request an unsupported feature.</exception>
@@ -32,13 +32,13 @@ internal sealed class ServerSettings
         Validate();
         Version = ReadVersion(values);
         _autoCompaction = AutoCompactionSettings.Read(values);
-        _backup = BackupFlagReader.Read<BackupOptions>(values, "backup-folder");
-        (_restore, _backupKeys) = (BackupFlagReader.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFileOptions.Read(values));
+        _backupOptions = BackupFlagReader.Read<BackupOptions>(values, "backup-folder");
+        (_restoreOptions, _backupKeys) = (BackupFlagReader.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFileOptions.Read(values));
         DataDirectory = ReadDataDirectory(values);
-        Listeners = ClientListenAddress.Read(values);
+        ClientListenAddresses = ClientListenAddress.Read(values);
         Tls = new TlsSettings(values, DataDirectory);
         Tracing = TracingSettings.Read(values);
-        Peers = new PeerUrlResolver(values);
+        PeerUrlResolver = new PeerUrlResolver(values);
     }
 
     /// <summary>The cluster to bootstrap or join. Use it only at a member's first start, because these flags may be stale later.</summary>
@@ -56,12 +56,13 @@ internal sealed class ServerSettings
     public TracingSettings? Tracing { get; }
 
     /// <summary>The maximum number of concurrent calls on one connection.</summary>
-    public int StreamsMax => _values.GetNumber("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
+    public int ConcurrentStreamsMax =>
+        _values.GetNumber("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
 
     /// <summary>Whether other processes may listen at the ports for clients too.</summary>
     public bool SharesPorts => _values.GetBool("socket-reuse-port");
 
-    public IReadOnlyList<ClientListenAddress> Listeners { get; }
+    public IReadOnlyList<ClientListenAddress> ClientListenAddresses { get; }
 
     public TlsSettings Tls { get; }
 
@@ -75,7 +76,7 @@ internal sealed class ServerSettings
             ? (interval, timeout)
             : null;
 
-    public PeerUrlResolver Peers { get; }
+    public PeerUrlResolver PeerUrlResolver { get; }
 
     public TimeSpan ElectionTimeout => TimeSpan.FromMilliseconds(_values.GetNumber("election-timeout"));
 
@@ -95,14 +96,14 @@ internal sealed class ServerSettings
     public IEnumerable<(string Name, string Reason)> IgnoredSettings =>
     [
         .. FlagTable.IgnoredFlags.Where(flag => _values.GetText(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
-        .. _values.Ignored,
+        .. _values.IgnoredSettings,
         .. Tls.UnenforcedRestrictions,
         .. IgnoredValues(),
     ];
 
     /// <summary>The backup folder if it is inside the data directory, and so is lost with it; else null.</summary>
     public string? BackupFolderInDataDirectory =>
-        BucketUrl.PathOrNull(_backup?.Folder) is { } folder && LocalPathValidator.IsInside(folder, DataDirectory) ? folder : null;
+        BucketUrl.PathOrNull(_backupOptions?.Folder) is { } folder && LocalPathValidator.IsInside(folder, DataDirectory) ? folder : null;
 
     /// <summary>Where the store is, within the data directory.</summary>
     public string StoreDirectory => Directories.DataDirectoryLayout.StorePath(DataDirectory);
@@ -117,7 +118,7 @@ internal sealed class ServerSettings
     public bool ForcesNewCluster => _values.GetBool("force-new-cluster");
 
     /// <summary>Whether the member was added to a cluster that exists.</summary>
-    public bool JoinsExisting => _values.GetText("initial-cluster-state") == "existing";
+    public bool JoinsExistingCluster => _values.GetText("initial-cluster-state") == "existing";
 
     /// <summary>Whether a new format becomes active as soon as all members support it.</summary>
     public bool ActivatesFormats => _values.GetBool("activate-formats");
@@ -126,21 +127,22 @@ internal sealed class ServerSettings
     public long QuotaBytes => _values.GetNumber("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
 
     /// <summary>Creates the store's options.</summary>
-    public KeyValueStoreOptions CreateStoreOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) =>
-        OptionsFlagBinder<KeyValueStoreOptions>.Apply(DerivedOptions(identity, certificates, loggers), _values);
+    public KeyValueStoreOptions CreateStoreOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggerFactory) =>
+        OptionsFlagBinder<KeyValueStoreOptions>.Apply(CreateDerivedOptions(identity, certificates, loggerFactory), _values);
 
     // The options that are converted from flags of etcd, or are fixed for a server.
-    private KeyValueStoreOptions DerivedOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) => new()
+    private KeyValueStoreOptions CreateDerivedOptions(
+        MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggerFactory) => new()
     {
         DataDirectory = StoreDirectory,
         LogDirectory = Directories.WalDirectoryLocator.ResolveWalPath(DataDirectory, LogDirectory),
-        DescribeRollbackCopies = () => Directories.RollbackCopyFinder.Describe(DataDirectory, LogDirectory),
+        DescribeRollbackCopies = () => Directories.RollbackCopyFinder.DescribeCopies(DataDirectory, LogDirectory),
         ClusterId = identity.StoreName,
         NodeId = new NodeId(identity.NodeId),
-        Listen = Peers.ListenAddresses[0],
-        AlsoListen = [.. Peers.ListenAddresses.Skip(1)],
-        AlternativeAddresses = Peers.AlternativesTo,
-        Members = identity.Addresses(),
+        Listen = PeerUrlResolver.ListenAddresses[0],
+        AlsoListen = [.. PeerUrlResolver.ListenAddresses.Skip(1)],
+        AlternativeAddresses = PeerUrlResolver.AlternativesTo,
+        Members = identity.GetInitialAddresses(),
         JoinsExisting = identity.Joined,
         Certificates = certificates,
         TickInterval = ElectionTimeout / new Node.RaftNodeOptions().ElectionTicks,
@@ -150,7 +152,7 @@ internal sealed class ServerSettings
         MemoryBytesMax = Math.Max(
             new KeyValueStoreOptions().MemoryBytesMax,
             2 * MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Math.Max(identity.Founders.Count, _values.GetList("initial-cluster").Length))),
-        LoggerFactory = loggers,
+        LoggerFactory = loggerFactory,
         HistoryRevisionsMax = _autoCompaction.RetainedRevisions,
         HistoryTimeMax = _autoCompaction.RetentionTime,
         CompactionInterval = _autoCompaction.Interval,
@@ -159,8 +161,8 @@ internal sealed class ServerSettings
         AlarmsStay = true,
         // A new cluster has nothing to roll back to, and cannot serve the etcd API in the first format.
         ActivatesFormats = ActivatesFormats || !(identity.Joined || Directories.DataDirectoryLayout.IsStore(StoreDirectory)),
-        Backup = _backup,
-        Restore = _restore,
+        Backup = _backupOptions,
+        Restore = _restoreOptions,
         BackupEncryptionKey = _backupKeys.Current,
         PreviousBackupEncryptionKey = _backupKeys.Previous,
         // Operators must use the etcd API, which enforces authentication and permissions.
@@ -176,17 +178,17 @@ internal sealed class ServerSettings
     public IReadOnlyList<EtcdMember> InitialMembers(MemberIdentity identity)
     {
         if (identity.Joined || identity.FounderUrls is not null)
-            return identity.Members();
+            return identity.GetInitialMembers();
         try
         {
             // The identity file has no URLs. Use the flags instead, if they still describe the same initial members.
             return InitialCluster.Members.Select(member => member.NodeId.Value).ToHashSet().SetEquals(identity.Founders.Keys)
                 ? InitialCluster.Members
-                : identity.Members();
+                : identity.GetInitialMembers();
         }
         catch (SettingsException)
         {
-            return identity.Members();
+            return identity.GetInitialMembers();
         }
     }
 
@@ -200,8 +202,8 @@ internal sealed class ServerSettings
         api.WaitsForCluster = true;
         api.RequestBytesMax = RequestBytesMax;
         api.ServesJson = _values.GetBool("enable-grpc-gateway");
-        if (_values.GetDuration("watch-progress-notify-interval") is { Ticks: > 0 } progress)
-            api.WatchProgressInterval = TimeSpan.FromMilliseconds(Math.Clamp(progress.TotalMilliseconds, 100, int.MaxValue));
+        if (_values.GetDuration("watch-progress-notify-interval") is { Ticks: > 0 } progressInterval)
+            api.WatchProgressInterval = TimeSpan.FromMilliseconds(Math.Clamp(progressInterval.TotalMilliseconds, 100, int.MaxValue));
         api.LeaseTimeMin = LeaseTimeMin;
         (api.QuotaBytes, api.EnforcesQuota) = (QuotaBytes, QuotaBytes > 0);
         api.MeasuresCallDurations = _values.GetText("metrics") == "extensive";
@@ -239,10 +241,10 @@ internal sealed class ServerSettings
     // Release 0.1.0 took YAML's null literally, as a name. A member whose data is under that name keeps using that directory.
     private static string ReadDataDirectory(FlagValues values)
     {
-        string intended = values.GetTextOrNull("data-dir") ?? $"{values.GetText("name")}.etcd";
-        string literal = values.GetTextOrNull("data-dir") ?? values.NullSpellings.GetValueOrDefault("data-dir")
-            ?? $"{values.NullSpellings.GetValueOrDefault("name") ?? values.GetText("name")}.etcd";
-        return !Directory.Exists(intended) && Directories.DataDirectoryLayout.ContainsMember(literal) ? literal : intended;
+        string intendedPath = values.GetTextOrNull("data-dir") ?? $"{values.GetText("name")}.etcd";
+        string literalPath = values.GetTextOrNull("data-dir") ?? values.YamlNullLiteralsByFlag.GetValueOrDefault("data-dir")
+            ?? $"{values.YamlNullLiteralsByFlag.GetValueOrDefault("name") ?? values.GetText("name")}.etcd";
+        return !Directory.Exists(intendedPath) && Directories.DataDirectoryLayout.ContainsMember(literalPath) ? literalPath : intendedPath;
     }
 
     // Values that etcd also accepts but ignores.
@@ -275,16 +277,18 @@ internal sealed class ServerSettings
             throw new SettingsException("--proxy is not supported by this server");
         if (_values.ConfigFilePath is null && _values.IsSet("listen-client-urls") && !_values.IsSet("advertise-client-urls"))
             throw new SettingsException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
-        long heartbeat = _values.GetNumber("heartbeat-interval");
-        long election = _values.GetNumber("election-timeout");
-        if (heartbeat <= 0)
-            throw new SettingsException($"--heartbeat-interval must be >0 (set to {heartbeat}ms)");
-        if (election <= 0)
-            throw new SettingsException($"--election-timeout must be >0 (set to {election}ms)");
-        if (5 * heartbeat > election)
-            throw new SettingsException($"--election-timeout[{election}ms] should be at least as 5 times as --heartbeat-interval[{heartbeat}ms]");
-        if (election > 50_000)
-            throw new SettingsException($"--election-timeout[{election}ms] is too long, and should be set less than 50000ms");
+        long heartbeatMilliseconds = _values.GetNumber("heartbeat-interval");
+        long electionTimeoutMilliseconds = _values.GetNumber("election-timeout");
+        if (heartbeatMilliseconds <= 0)
+            throw new SettingsException($"--heartbeat-interval must be >0 (set to {heartbeatMilliseconds}ms)");
+        if (electionTimeoutMilliseconds <= 0)
+            throw new SettingsException($"--election-timeout must be >0 (set to {electionTimeoutMilliseconds}ms)");
+        if (5 * heartbeatMilliseconds > electionTimeoutMilliseconds)
+            throw new SettingsException(
+                $"--election-timeout[{electionTimeoutMilliseconds}ms] should be at least as 5 times as "
+                    + $"--heartbeat-interval[{heartbeatMilliseconds}ms]");
+        if (electionTimeoutMilliseconds > 50_000)
+            throw new SettingsException($"--election-timeout[{electionTimeoutMilliseconds}ms] is too long, and should be set less than 50000ms");
         AuthTokenFlagParser.Read(_values.GetText("auth-token"));
     }
 }

@@ -5,11 +5,11 @@ using OpenTelemetry.Trace;
 namespace RaftKv.Cli.Settings;
 
 /// <summary>The settings for distributed tracing.</summary>
-/// <param name="Collector">The collector, which receives OTLP over gRPC.</param>
-/// <param name="Service">The service's name in traces.</param>
-/// <param name="Instance">This member's instance ID in traces, or null.</param>
+/// <param name="CollectorUrl">The collector, which receives OTLP over gRPC.</param>
+/// <param name="ServiceName">The service's name in traces.</param>
+/// <param name="InstanceId">This member's instance ID in traces, or null.</param>
 /// <param name="SamplingRatio">The fraction of calls to sample among those that the client does not trace.</param>
-internal sealed record TracingSettings(Uri Collector, string Service, string? Instance, double SamplingRatio)
+internal sealed record TracingSettings(Uri CollectorUrl, string ServiceName, string? InstanceId, double SamplingRatio)
 {
     private const int Million = 1_000_000;
 
@@ -26,7 +26,8 @@ internal sealed record TracingSettings(Uri Collector, string Service, string? In
         if (!Uri.TryCreate(address.Contains("://", StringComparison.Ordinal) ? address : $"http://{address}", UriKind.Absolute, out Uri? collector)
             || collector.Scheme is not ("http" or "https"))
             throw new SettingsException($"--distributed-tracing-address is \"{address}\", but must have the form host:port");
-        string service = values.GetTextOrNull("distributed-tracing-service-name") ?? FlagTable.All["distributed-tracing-service-name"].Default;
+        string service = values.GetTextOrNull("distributed-tracing-service-name")
+            ?? FlagTable.FlagsByName["distributed-tracing-service-name"].Default;
         return new TracingSettings(collector, service, values.GetTextOrNull("distributed-tracing-instance-id"), (double)rate / Million);
     }
 
@@ -34,7 +35,7 @@ internal sealed record TracingSettings(Uri Collector, string Service, string? In
     public IDisposable Start() => Sdk.CreateTracerProviderBuilder()
         .AddSource("RaftKv.*")
         .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(SamplingRatio)))
-        .ConfigureResource(resource => resource.AddService(Service, autoGenerateServiceInstanceId: false, serviceInstanceId: Instance))
-        .AddOtlpExporter(exporter => exporter.Endpoint = Collector)
+        .ConfigureResource(resource => resource.AddService(ServiceName, autoGenerateServiceInstanceId: false, serviceInstanceId: InstanceId))
+        .AddOtlpExporter(exporter => exporter.Endpoint = CollectorUrl)
         .Build();
 }

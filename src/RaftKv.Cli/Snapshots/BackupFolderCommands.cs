@@ -17,12 +17,12 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>The parts of <c>raftkv snapshot</c> that handle a cluster's backup folder.</summary>
 internal sealed class BackupFolderCommands
 {
-    private readonly Option<long?> _revision = new("--revision") { Description = "folders: the revision to restore; default the latest" };
-    private readonly Option<string?> _time = new("--time")
+    private readonly Option<long?> _revisionOption = new("--revision") { Description = "folders: the revision to restore; default the latest" };
+    private readonly Option<string?> _timeOption = new("--time")
     {
         Description = "folders: restore the last state that was saved by this time, such as 2026-03-01T12:00:00Z",
     };
-    private readonly Option<string?> _history = new("--history")
+    private readonly Option<string?> _historyOption = new("--history")
     {
         Description = "folders: which cluster to restore, if the folder has backups of several",
     };
@@ -65,9 +65,9 @@ internal sealed class BackupFolderCommands
     /// <summary>
     /// Refuses to restore only one of several members. The folder may change before the next member is restored, so the members' states could differ.
     /// </summary>
-    public static void RejectSingleMemberRestore(Option memberOption, bool isOneOfSeveral)
+    public static void RejectSingleMemberRestore(Option memberOption, bool isOneOfSeveralMembers)
     {
-        if (isOneOfSeveral)
+        if (isOneOfSeveralMembers)
         {
             throw new SettingsException("a backup folder must be restored for all members at once, or their data could differ; remove "
                 + $"{memberOption.Name} and copy each directory to its machine, or start the members with empty directories and the restore setting");
@@ -97,19 +97,19 @@ internal sealed class BackupFolderCommands
             DataDirectory = store,
             ClusterId = identity.StoreName,
             NodeId = new NodeId(identity.NodeId),
-            Members = identity.Addresses(),
+            Members = identity.GetInitialAddresses(),
             // Nothing listens during a restore, but options with members require a listen address.
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
         });
-        MemberIdentityFile.WriteInto(store, identity);
+        MemberIdentityFile.WriteToStoreDirectory(store, identity);
         return revision;
     }
 
     public void AddTo(Command command)
     {
-        command.Add(_revision);
-        command.Add(_time);
-        command.Add(_history);
+        command.Add(_revisionOption);
+        command.Add(_timeOption);
+        command.Add(_historyOption);
     }
 
     /// <summary>Finds the restore point that the options select. Returns null if the source is a file.</summary>
@@ -117,20 +117,21 @@ internal sealed class BackupFolderCommands
     {
         if (!source.IsFolder)
         {
-            return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } setOption
-                ? throw new SettingsException($"{setOption.Name} applies only to a backup folder, and {source.Location} is not a backup folder")
+            return Array.Find<Option>(
+                [_revisionOption, _timeOption, _historyOption], option => parsed.GetResult(option) is not null) is { } specifiedOption
+                ? throw new SettingsException($"{specifiedOption.Name} applies only to a backup folder, and {source.Location} is not a backup folder")
                 : null;
         }
-        if (parsed.GetValue(_revision) <= 0)
+        if (parsed.GetValue(_revisionOption) <= 0)
             throw new SettingsException("--revision must be 1 or more");
-        if (parsed.GetValue(_revision) is not null && parsed.GetValue(_time) is not null)
+        if (parsed.GetValue(_revisionOption) is not null && parsed.GetValue(_timeOption) is not null)
             throw new SettingsException("give either --revision or --time");
         RestoreOptions options = new()
         {
             Folder = source.Location,
-            Revision = parsed.GetValue(_revision) ?? 0,
-            Time = FlagValues.ParseTime(_time.Name, parsed.GetValue(_time)),
-            History = parsed.GetValue(_history),
+            Revision = parsed.GetValue(_revisionOption) ?? 0,
+            Time = FlagValues.ParseTime(_timeOption.Name, parsed.GetValue(_timeOption)),
+            History = parsed.GetValue(_historyOption),
         };
         return RestorePoint.Find(options, TimeProvider.System, BackupSource.CreateReporter(output), source.Keys, cancellationToken);
     }

@@ -9,10 +9,10 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file is downloaded and decrypted first.</summary>
 internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing keys, DirectoryInfo? downloadFolder = null) : IDisposable
 {
-    private ExtractedBackupFile? _decrypted;
+    private ExtractedBackupFile? _decryptedFile;
 
     /// <summary>A local path, or the URL of a folder.</summary>
-    public string Location => _decrypted?.Path ?? location;
+    public string Location => _decryptedFile?.Path ?? location;
 
     public bool IsFolder => isFolder;
 
@@ -26,7 +26,7 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
             if (Directory.Exists(pathOrUrl))
                 return new BackupSource(pathOrUrl, isFolder: true, keys);
             RejectBackupChainFile(pathOrUrl, Path.GetFileName(pathOrUrl), () => Path.GetDirectoryName(Path.GetFullPath(pathOrUrl)));
-            return new BackupSource(pathOrUrl, isFolder: false, keys) { _decrypted = ExtractedBackupFile.Open(pathOrUrl, pathOrUrl, keys) };
+            return new BackupSource(pathOrUrl, isFolder: false, keys) { _decryptedFile = ExtractedBackupFile.Open(pathOrUrl, pathOrUrl, keys) };
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
         if (BucketFile.FromUrl(pathOrUrl) is not { } file || CreateReader(BucketUrl.Open(pathOrUrl), output, cancellationToken).List().Count > 0)
@@ -39,7 +39,7 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
             file.Download(CreateReader(file.Folder, output, cancellationToken), path);
             return new BackupSource(path, isFolder: false, keys, downloadFolder)
             {
-                _decrypted = ExtractedBackupFile.Open(path, file.ToString(), keys),
+                _decryptedFile = ExtractedBackupFile.Open(path, file.ToString(), keys),
             };
         }
         catch
@@ -58,13 +58,13 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
 
     public void Dispose()
     {
-        _decrypted?.Dispose();
+        _decryptedFile?.Dispose();
         downloadFolder?.Delete(recursive: true);
     }
 
-    private static void RejectBackupChainFile(string file, string name, Func<string?> folder)
+    private static void RejectBackupChainFile(string file, string name, Func<string?> getFolder)
     {
         if (BackupFileName.Parse(name) is not null)
-            throw new SettingsException($"{file} is one file of a backup chain; specify its folder, {folder()}");
+            throw new SettingsException($"{file} is one file of a backup chain; specify its folder, {getFolder()}");
     }
 }

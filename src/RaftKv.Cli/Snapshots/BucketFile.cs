@@ -9,41 +9,41 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
     /// <summary>Returns the file that a URL names, or null if the URL ends in a bucket or a slash.</summary>
     public static BucketFile? FromUrl(string url)
     {
-        Uri parsed = new(url);
+        Uri uri = new(url);
         // In an HTTP URL, the first path segment is the container.
-        if (parsed.AbsolutePath.EndsWith('/') || parsed.Segments.Length < (parsed.Scheme is "http" or "https" ? 3 : 2))
+        if (uri.AbsolutePath.EndsWith('/') || uri.Segments.Length < (uri.Scheme is "http" or "https" ? 3 : 2))
             return null;
         return new BucketFile(
-            BucketUrl.Open(parsed.GetLeftPart(UriPartial.Authority) + string.Concat(parsed.Segments[..^1]) + parsed.Query),
-            Uri.UnescapeDataString(parsed.Segments[^1]));
+            BucketUrl.Open(uri.GetLeftPart(UriPartial.Authority) + string.Concat(uri.Segments[..^1]) + uri.Query),
+            Uri.UnescapeDataString(uri.Segments[^1]));
     }
 
     /// <summary>Uploads what a callback writes, atomically, and returns its length.</summary>
-    public async Task<long> UploadAsync(Func<FileStream, Task> fill, CancellationToken cancellationToken)
+    public async Task<long> UploadAsync(Func<FileStream, Task> writeContent, CancellationToken cancellationToken)
     {
-        DirectoryInfo scratch = ScratchFolder.Create("upload");
+        DirectoryInfo scratchFolder = ScratchFolder.Create("upload");
         try
         {
-            string path = Path.Combine(scratch.FullName, "snapshot");
-            await using (FileStream written = OwnerOnlyFiles.Create(path))
-                await fill(written);
+            string path = Path.Combine(scratchFolder.FullName, "snapshot");
+            await using (FileStream scratchFile = OwnerOnlyFiles.Create(path))
+                await writeContent(scratchFile);
             await using FileStream content = File.OpenRead(path);
             await Folder.WriteAsync(Name, content, cancellationToken);
             return content.Length;
         }
         finally
         {
-            scratch.Delete(recursive: true);
+            scratchFolder.Delete(recursive: true);
         }
     }
 
     /// <exception cref="IOException">There is no such file, or it cannot be read.</exception>
-    public void Download(BackupReader folder, string path)
+    public void Download(BackupReader reader, string path)
     {
         try
         {
             using FileStream copy = OwnerOnlyFiles.Create(path);
-            folder.Copy(Name, copy);
+            reader.Copy(Name, copy);
         }
         catch (InvalidDataException error)
         {

@@ -21,88 +21,93 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
     // Prevents an overflow when the existing and future revisions are added.
     private const long RevisionBumpMax = long.MaxValue / 2;
 
-    private readonly Argument<string> _file = new("file") { Description = "path or URL of an etcd snapshot, a backup, or a backup folder" };
-    private readonly BackupFolderCommands _backups = new();
+    private readonly Argument<string> _fileArgument = new("file") { Description = "path or URL of an etcd snapshot, a backup, or a backup folder" };
+    private readonly BackupFolderCommands _backupFolderCommands = new();
 
-    private readonly Option<string> _dataDirectory = new("--data-dir")
+    private readonly Option<string> _dataDirectoryOption = new("--data-dir")
     {
         Description = "the data directory to create; for several members, the parent folder of their directories",
         Required = true,
     };
 
-    private readonly Option<string?> _name = new("--name") { Description = "servers: create only this member's directory" };
+    private readonly Option<string?> _nameOption = new("--name") { Description = "servers: create only this member's directory" };
 
-    private readonly Option<string> _initialCluster = new("--initial-cluster")
+    private readonly Option<string> _initialClusterOption = new("--initial-cluster")
     {
         Description = "servers: all members of the new cluster, name=url,name=url",
         DefaultValueFactory = _ => "default=http://localhost:2380",
     };
 
-    private readonly Option<string> _clusterToken =
+    private readonly Option<string> _clusterTokenOption =
         new("--initial-cluster-token")
         {
             Description = "servers: distinguishes clusters that have the same URLs", DefaultValueFactory = _ => "etcd-cluster",
         };
 
-    private readonly Option<string?> _walDirectory = new("--wal-dir")
+    private readonly Option<string?> _walDirectoryOption = new("--wal-dir")
     {
         Description = "servers: the empty --wal-dir that a single member will be started with",
     };
 
     // Accepted but unused, because --initial-cluster already has the URL.
-    private readonly Option<string?> _advertiseUrls = new("--initial-advertise-peer-urls") { Hidden = true };
+    private readonly Option<string?> _advertiseUrlsOption = new("--initial-advertise-peer-urls") { Hidden = true };
 
-    private readonly Option<bool> _isEmbedded = new("--embedded") { Description = "create directories for an application instead of for servers" };
+    private readonly Option<bool> _embeddedOption = new("--embedded")
+    {
+        Description = "create directories for an application instead of for servers",
+    };
 
-    private readonly Option<string> _clusterId =
+    private readonly Option<string> _clusterIdOption =
         new("--cluster-id") { Description = "applications: their ClusterId", DefaultValueFactory = _ => new KeyValueStoreOptions().ClusterId };
 
-    private readonly Option<string?> _members =
+    private readonly Option<string?> _membersOption =
         new("--members") { Description = "applications: their Members, 1=host:port,2=host:port; by default, one member that others can join" };
 
-    private readonly Option<long?> _nodeId = new("--node-id") { Description = "applications: create only this member's directory" };
-    private readonly Option<bool> _skipsDigest = new("--skip-hash-check") { Description = "accept a copied database, which has no digest" };
+    private readonly Option<long?> _nodeIdOption = new("--node-id") { Description = "applications: create only this member's directory" };
+    private readonly Option<bool> _skipHashCheckOption = new("--skip-hash-check") { Description = "accept a copied database, which has no digest" };
 
-    private readonly Option<long?> _revisionBump = new("--bump-revision")
+    private readonly Option<long?> _revisionBumpOption = new("--bump-revision")
     {
         Description = "how far to raise the revision, so that no client sees a revision twice; "
             + $"for folders and applications, the default is {StoreRecovery.RevisionBump}",
     };
 
-    private readonly Option<bool> _markCompacted = new("--mark-compacted")
+    private readonly Option<bool> _markCompactedOption = new("--mark-compacted")
     {
         Description = "required with --bump-revision: marks the earlier history as compacted",
     };
-    private readonly Option<string> _format = ToolOutput.FormatOption();
+    private readonly Option<string> _formatOption = ToolOutput.FormatOption();
 
     public Command Create()
     {
         Command command = new("restore", "create the data directories of a new cluster from a snapshot or a backup")
         {
-            _file, _dataDirectory, _walDirectory, _name, _initialCluster, _clusterToken, _advertiseUrls, _isEmbedded, _clusterId, _members, _nodeId,
-            _skipsDigest, _revisionBump,
-            _markCompacted, _format,
+            _fileArgument, _dataDirectoryOption, _walDirectoryOption, _nameOption, _initialClusterOption, _clusterTokenOption, _advertiseUrlsOption,
+            _embeddedOption, _clusterIdOption, _membersOption, _nodeIdOption,
+            _skipHashCheckOption, _revisionBumpOption,
+            _markCompactedOption, _formatOption,
         };
-        _backups.AddTo(command);
+        _backupFolderCommands.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             ValidateFlags(parsed);
-            using BackupSource source = BackupSource.Open(parsed.GetValue(_file)!, keys.Read(parsed), output, cancellationToken);
-            if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_revisionBump) > 0 != parsed.GetValue(_markCompacted))
+            using BackupSource source = BackupSource.Open(parsed.GetValue(_fileArgument)!, keys.Read(parsed), output, cancellationToken);
+            if (!parsed.GetValue(_embeddedOption) && !source.IsFolder
+                && parsed.GetValue(_revisionBumpOption) > 0 != parsed.GetValue(_markCompactedOption))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
-            RestorePoint? point = _backups.FindRestorePoint(parsed, source, output, cancellationToken);
+            RestorePoint? point = _backupFolderCommands.FindRestorePoint(parsed, source, output, cancellationToken);
             try
             {
-                (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded)
+                (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_embeddedOption)
                     ? RestoreApplications(parsed, source.Location, point)
                     : point is not null ? RestoreServers(parsed, point)
                     : (await RestoreServersAsync(parsed, source.Location, cancellationToken), null);
-                output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolderCommands.Describe(point));
+                output.ReportDirectories(parsed.GetValue(_formatOption)!, "Restored", directories, revision, BackupFolderCommands.Describe(point));
             }
             catch (RaftKvException failure) when (StoreBackupFile.IsStoreBackup(source.Location) && failure.InnerException is StorageCorruptException)
             {
                 throw new IOException(
-                    $"{UrlRedactor.RedactUrl(parsed.GetValue(_file)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
+                    $"{UrlRedactor.RedactUrl(parsed.GetValue(_fileArgument)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
                     + "raftkv salvage copies what is readable.", failure);
             }
         });
@@ -111,17 +116,19 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
 
     private void ValidateFlags(ParseResult parsed)
     {
-        bool isEmbedded = parsed.GetValue(_isEmbedded);
-        Option[] inapplicable = isEmbedded ? [_walDirectory, _name, _initialCluster, _clusterToken, _advertiseUrls] : [_clusterId, _members, _nodeId];
-        if (Array.Find(inapplicable, option => parsed.GetResult(option) is { Implicit: false }) is { } setOption)
+        bool isEmbedded = parsed.GetValue(_embeddedOption);
+        Option[] inapplicableOptions = isEmbedded
+            ? [_walDirectoryOption, _nameOption, _initialClusterOption, _clusterTokenOption, _advertiseUrlsOption]
+            : [_clusterIdOption, _membersOption, _nodeIdOption];
+        if (Array.Find(inapplicableOptions, option => parsed.GetResult(option) is { Implicit: false }) is { } specifiedOption)
         {
             throw new SettingsException(isEmbedded
-                ? $"{setOption.Name} is for servers; for an application, use --cluster-id, --members and --node-id"
-                : $"{setOption.Name} is for applications; add --embedded");
+                ? $"{specifiedOption.Name} is for servers; for an application, use --cluster-id, --members and --node-id"
+                : $"{specifiedOption.Name} is for applications; add --embedded");
         }
-        if (parsed.GetValue(_revisionBump) is < 0 or > RevisionBumpMax)
+        if (parsed.GetValue(_revisionBumpOption) is < 0 or > RevisionBumpMax)
             throw new SettingsException($"--bump-revision must be 0 to {RevisionBumpMax}");
-        if (parsed.GetValue(_nodeId) <= 0)
+        if (parsed.GetValue(_nodeIdOption) <= 0)
             throw new SettingsException("--node-id must be 1 or more");
     }
 
@@ -129,14 +136,14 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
     {
         EtcdMemberInfo[] members =
         [
-            .. InitialClusterFlags.Parse(parsed.GetValue(_initialCluster)!).Select(member => new EtcdMemberInfo
+            .. InitialClusterFlags.Parse(parsed.GetValue(_initialClusterOption)!).Select(member => new EtcdMemberInfo
             {
-                Id = EtcdIds.Member(member.Value, parsed.GetValue(_clusterToken)!),
+                Id = EtcdIds.Member(member.Value, parsed.GetValue(_clusterTokenOption)!),
                 Name = member.Key,
                 PeerUrls = [.. member.Value],
             }),
         ];
-        EtcdMemberInfo? self = parsed.GetValue(_name) is not { } name
+        EtcdMemberInfo? self = parsed.GetValue(_nameOption) is not { } name
             ? null
             : Array.Find(members, member => member.Name == name) ?? throw new SettingsException($"--initial-cluster has no member \"{name}\"");
         return (members, self);
@@ -145,66 +152,68 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
     private (IReadOnlyList<string> Directories, long? Revision) RestoreServers(ParseResult parsed, RestorePoint point)
     {
         (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
-        BackupFolderCommands.RejectSingleMemberRestore(_name, self is not null && members.Length > 1);
-        if (parsed.GetValue(_walDirectory) is { } log)
-            RestoredWalMover.Create(log, members.Length);
-        string folder = parsed.GetValue(_dataDirectory)!;
+        BackupFolderCommands.RejectSingleMemberRestore(_nameOption, self is not null && members.Length > 1);
+        if (parsed.GetValue(_walDirectoryOption) is { } walDirectory)
+            RestoredWalMover.Create(walDirectory, members.Length);
+        string folder = parsed.GetValue(_dataDirectoryOption)!;
         string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
         if (Array.Find(
-            directories, directory => DataDirectoryLayout.ContainsMember(directory) || DataDirectoryLayout.IsStore(directory)) is { } occupied)
-            throw new IOException($"{occupied} holds the data of a member; specify a directory that does not exist yet.");
+            directories, directory =>
+                DataDirectoryLayout.ContainsMember(directory) || DataDirectoryLayout.IsStore(directory)) is { } occupiedDirectory)
+            throw new IOException($"{occupiedDirectory} holds the data of a member; specify a directory that does not exist yet.");
         long revision = 0;
         foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
             revision = BackupFolderCommands.CreateServerDirectory(directory, member, members, options => Restore(parsed, point, options));
-        if (WalDirectoryLocator.GetPath(folder, parsed.GetValue(_walDirectory)) is { } logPath)
+        if (WalDirectoryLocator.GetPath(folder, parsed.GetValue(_walDirectoryOption)) is { } logPath)
             OwnerOnlyFiles.CreateDirectory(logPath);
         return (directories, revision);
     }
 
     private long Restore(ParseResult parsed, RestorePoint point, KeyValueStoreOptions options) =>
         point.Restore(
-            options, parsed.GetValue(_revisionBump) ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
+            options, parsed.GetValue(_revisionBumpOption)
+                ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
 
     private async Task<IReadOnlyList<string>> RestoreServersAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
-        string folder = parsed.GetValue(_dataDirectory)!;
+        string folder = parsed.GetValue(_dataDirectoryOption)!;
         (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
-        RestoredWalMover? log = parsed.GetValue(_walDirectory) is { } logPath
+        RestoredWalMover? walMover = parsed.GetValue(_walDirectoryOption) is { } logPath
             ? RestoredWalMover.Create(logPath, self is null ? members.Length : 1)
             : null;
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
-        using TemporaryEtcdSnapshot? converted = StoreBackupFile.IsStoreBackup(file)
+        using TemporaryEtcdSnapshot? convertedSnapshot = StoreBackupFile.IsStoreBackup(file)
             ? await TemporaryEtcdSnapshot.CreateAsync(file, cancellationToken)
             : null;
         using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(
-            converted?.SnapshotPath ?? file, !parsed.GetValue(_skipsDigest), parsed.GetValue(_revisionBump) ?? 0,
+            convertedSnapshot?.SnapshotPath ?? file, !parsed.GetValue(_skipHashCheckOption), parsed.GetValue(_revisionBumpOption) ?? 0,
             (done, total) => output.ShowProgress("checking", done, total));
         void ReportProgress(long done, long total) => output.ShowProgress("restoring", done, total);
         IReadOnlyList<string> directories = self is null ? EtcdFolders.Write(folder, clusterId, members, snapshot, ReportProgress) : [folder];
         if (self is not null)
             EtcdDirectoryWriter.Write(folder, clusterId, self.Id, members, snapshot, ReportProgress);
-        log?.MoveFrom(directories[0]);
+        walMover?.MoveFrom(directories[0]);
         return directories;
     }
 
     private (IReadOnlyList<string> Directories, long? Revision) RestoreApplications(ParseResult parsed, string file, RestorePoint? point)
     {
-        string folder = parsed.GetValue(_dataDirectory)!;
-        long bump = parsed.GetValue(_revisionBump) ?? StoreRecovery.RevisionBump;
-        IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers(parsed.GetValue(_members) ?? "");
-        NodeId[] nodeIds = parsed.GetValue(_nodeId) is { } nodeId
+        string folder = parsed.GetValue(_dataDirectoryOption)!;
+        long revisionBump = parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump;
+        IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers(parsed.GetValue(_membersOption) ?? "");
+        NodeId[] nodeIds = parsed.GetValue(_nodeIdOption) is { } nodeId
             ? [new NodeId(nodeId)]
             : members.Count > 0 ? [.. members.Keys.Order()] : [new NodeId(1)];
         if (members.Count > 0 && !members.ContainsKey(nodeIds[0]))
             throw new SettingsException($"--members has no member {nodeIds[0]}");
         string[] directories = [.. nodeIds.Select(member => nodeIds.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
-        if (Array.Find(directories, DataDirectoryLayout.ContainsMember) is { } occupied)
-            throw new IOException($"{occupied} holds the data of a server; specify a directory that does not exist yet.");
-        BackupFolderCommands.RejectSingleMemberRestore(_nodeId, point is not null && nodeIds.Length < members.Count);
+        if (Array.Find(directories, DataDirectoryLayout.ContainsMember) is { } occupiedDirectory)
+            throw new IOException($"{occupiedDirectory} holds the data of a server; specify a directory that does not exist yet.");
+        BackupFolderCommands.RejectSingleMemberRestore(_nodeIdOption, point is not null && nodeIds.Length < members.Count);
         bool isBackup = point is null && StoreBackupFile.IsStoreBackup(file);
         using EtcdSnapshotFile? snapshot = isBackup || point is not null
             ? null
-            : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipsDigest), 0, (done, total) => output.ShowProgress("checking", done, total));
+            : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipHashCheckOption), 0, (done, total) => output.ShowProgress("checking", done, total));
         long revision = 0;
         for (int index = 0; index < nodeIds.Length; index++)
         {
@@ -212,7 +221,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
             KeyValueStoreOptions options = new()
             {
                 DataDirectory = directories[index],
-                ClusterId = parsed.GetValue(_clusterId)!,
+                ClusterId = parsed.GetValue(_clusterIdOption)!,
                 NodeId = nodeIds[index],
                 Members = members,
                 // Nothing listens during a restore, but options with members require a listen address.
@@ -220,8 +229,8 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
             };
             using FileStream? backup = isBackup ? File.OpenRead(file) : null;
             revision = point is not null ? Restore(parsed, point, options)
-                : backup is null ? EtcdTakeover.Restore(snapshot!, options, bump)
-                : StoreRecovery.Restore(options, backup, bump);
+                : backup is null ? EtcdTakeover.Restore(snapshot!, options, revisionBump)
+                : StoreRecovery.Restore(options, backup, revisionBump);
         }
         output.ShowProgress("restoring", nodeIds.Length, nodeIds.Length);
         return (directories, revision);

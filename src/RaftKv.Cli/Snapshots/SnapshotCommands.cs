@@ -18,35 +18,36 @@ internal static class SnapshotCommands
     public static Command Create(ToolOutput output, ClusterConnectionOptions cluster, BackupKeyFileOptions keys) =>
         new("snapshot", "save, inspect and restore snapshots and backups")
         {
-            Save(output, cluster, keys),
-            Status(output, keys),
+            CreateSaveCommand(output, cluster, keys),
+            CreateStatusCommand(output, keys),
             new RestoreCommand(output, keys).Create(),
         };
 
-    private static Command Save(ToolOutput output, ClusterConnectionOptions options, BackupKeyFileOptions keys)
+    private static Command CreateSaveCommand(ToolOutput output, ClusterConnectionOptions options, BackupKeyFileOptions keys)
     {
         Argument<string> file = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
-        Option<bool> allowStale = new("--serializable")
+        Option<bool> serializableOption = new("--serializable")
         {
             Description = "applications: save the member's local copy; works without a quorum, but may be stale",
         };
-        Command command = new("save", "save the data of a running member to a file") { file, allowStale };
+        Command command = new("save", "save the data of a running member to a file") { file, serializableOption };
         return options.Bind(keys.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
             void ReportProgress(long done, long total) => output.ShowProgress("saving", done, total);
             BackupKey? key = keys.Read(parsed).Current;
-            async Task FillAsync(FileStream partialFile)
+            async Task WriteBackupAsync(FileStream partialFile)
             {
-                await using EncryptingStream? encrypted = key is null ? null : new(partialFile, key);
+                await using EncryptingStream? encryptingStream = key is null ? null : new(partialFile, key);
                 await cluster.BackupAsync(
-                    encrypted ?? (Stream)partialFile, parsed.GetValue(allowStale), ReportProgress, cancellationToken).ConfigureAwait(false);
-                encrypted?.Complete();
+                    encryptingStream
+                        ?? (Stream)partialFile, parsed.GetValue(serializableOption), ReportProgress, cancellationToken).ConfigureAwait(false);
+                encryptingStream?.Complete();
             }
             long bytes;
             try
             {
-                (path, bytes) = await WriteAsync(path, FillAsync, cancellationToken).ConfigureAwait(false);
+                (path, bytes) = await WriteAsync(path, WriteBackupAsync, cancellationToken).ConfigureAwait(false);
             }
             catch (RaftKvException busy) when (busy.Error == RaftKvError.Busy)
             {
@@ -70,27 +71,27 @@ internal static class SnapshotCommands
         return (location, new FileInfo(location).Length);
     }
 
-    private static Command Status(ToolOutput output, BackupKeyFileOptions keys)
+    private static Command CreateStatusCommand(ToolOutput output, BackupKeyFileOptions keys)
     {
         Argument<string> file = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
-        Option<string> format = ToolOutput.FormatOption();
-        Command command = new("status", "summarize a snapshot or a backup") { file, format };
+        Option<string> formatOption = ToolOutput.FormatOption();
+        Command command = new("status", "summarize a snapshot or a backup") { file, formatOption };
         command.SetAction((parsed, cancellationToken) => Task.Run(() =>
         {
             using BackupSource source = BackupSource.Open(parsed.GetValue(file)!, keys.Read(parsed), output, cancellationToken);
             if (source.IsFolder)
             {
-                BackupFolderCommands.Verify(source, parsed.GetValue(format)!, output, cancellationToken);
+                BackupFolderCommands.Verify(source, parsed.GetValue(formatOption)!, output, cancellationToken);
                 return;
             }
             if (StoreBackupFile.IsStoreBackup(source.Location))
             {
-                output.Write(parsed.GetValue(format)!, VerifyBackup(source.Location, output));
+                output.Write(parsed.GetValue(formatOption)!, VerifyBackup(source.Location, output));
                 return;
             }
             using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(source.Location, requiresDigest: false);
             EtcdSnapshotStatus status = snapshot.Examine();
-            if (parsed.GetValue(format) == "json")
+            if (parsed.GetValue(formatOption) == "json")
             {
                 output.Write("json", new JsonObject
                 {

@@ -17,22 +17,22 @@ internal sealed class TemporaryEtcdSnapshot : IDisposable
     /// <summary>The snapshot's file.</summary>
     public string SnapshotPath => Path.Combine(_folder.FullName, "snapshot.db");
 
-    public static async Task<TemporaryEtcdSnapshot> CreateAsync(string backup, CancellationToken cancellationToken)
+    public static async Task<TemporaryEtcdSnapshot> CreateAsync(string backupPath, CancellationToken cancellationToken)
     {
-        TemporaryEtcdSnapshot converted = new();
+        TemporaryEtcdSnapshot temporarySnapshot = new();
         try
         {
-            KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(converted._folder.FullName, "store") };
-            await using (FileStream source = File.OpenRead(backup))
+            KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(temporarySnapshot._folder.FullName, "store") };
+            await using (FileStream source = File.OpenRead(backupPath))
                 StoreRecovery.Restore(options, source, revisionBump: 0);
             await using KeyValueStore store = await KeyValueStore.OpenAsync(options, cancellationToken);
-            await using FileStream snapshot = OwnerOnlyFiles.Create(converted.SnapshotPath);
-            await EtcdExport.WriteSnapshotAsync(store, snapshot, converted._folder.FullName, cancellationToken);
-            return converted;
+            await using FileStream snapshot = OwnerOnlyFiles.Create(temporarySnapshot.SnapshotPath);
+            await EtcdExport.WriteSnapshotAsync(store, snapshot, temporarySnapshot._folder.FullName, cancellationToken);
+            return temporarySnapshot;
         }
         catch
         {
-            converted.Dispose();
+            temporarySnapshot.Dispose();
             throw;
         }
     }

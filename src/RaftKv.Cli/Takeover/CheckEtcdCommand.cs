@@ -19,81 +19,82 @@ internal static class CheckEtcdCommand
     public static Command Create(ToolOutput output, ServerConnectionOptions server)
     {
         Option<string> folder = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
-        Option<string?> logFolder = new("--wal-dir") { Description = "etcd's log directory, if it is separate" };
-        Option<long> quota = new("--quota-backend-bytes") { Description = "the server's quota; 0 for the default of 2 GiB, negative for none" };
+        Option<string?> walDirOption = new("--wal-dir") { Description = "etcd's log directory, if it is separate" };
+        Option<long> quotaOption = new("--quota-backend-bytes") { Description = "the server's quota; 0 for the default of 2 GiB, negative for none" };
         Option<bool> activateFormats = new("--activate-formats")
         {
             Description = "false if the server will run with --activate-formats=false",
             DefaultValueFactory = _ => true,
         };
-        Option<string> format = ToolOutput.FormatOption();
+        Option<string> formatOption = ToolOutput.FormatOption();
         Command command = new("check-etcd", "check that an etcd member can be taken over; changes nothing, and etcd may be running")
         {
-            folder, logFolder, quota, activateFormats, format,
+            folder, walDirOption, quotaOption, activateFormats, formatOption,
         };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            (string directory, string? log) = (parsed.GetValue(folder)!, parsed.GetValue(logFolder));
-            string scratch = ScratchFolder.Create("check").FullName;
+            (string directory, string? walDirectory) = (parsed.GetValue(folder)!, parsed.GetValue(walDirOption));
+            string scratchPath = ScratchFolder.Create("check").FullName;
             try
             {
                 using EtcdDirectory source = IsInUse(DataDirectoryLayout.EtcdDatabasePath(directory))
-                    ? await CopyRunningMemberAsync(directory, log, server.ConnectToOne(parsed), scratch, cancellationToken).ConfigureAwait(false)
-                    : EtcdDirectory.Open(directory, log);
-                string store = Path.Combine(scratch, "store");
+                    ? await CopyRunningMemberAsync(
+                        directory, walDirectory, server.ConnectToOne(parsed), scratchPath, cancellationToken).ConfigureAwait(false)
+                    : EtcdDirectory.Open(directory, walDirectory);
+                string store = Path.Combine(scratchPath, "store");
                 EtcdSummary summary =
                     TakeoverStoreBuilder.Build(
                         source, store, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, parsed.GetValue(activateFormats), null);
-                TakeoverStoreBuilder.RequireBelowQuota(summary, QuotaBytes(parsed.GetValue(quota), source), parsed.GetValue(activateFormats));
-                output.Write(parsed.GetValue(format)!, Describe(source, summary, store));
+                TakeoverStoreBuilder.RequireBelowQuota(summary, QuotaBytes(parsed.GetValue(quotaOption), source), parsed.GetValue(activateFormats));
+                output.Write(parsed.GetValue(formatOption)!, Describe(source, summary, store));
             }
             catch (EtcdFileException e)
             {
-                throw new IOException(e.Message.Replace(scratch, Path.TrimEndingDirectorySeparator(directory), StringComparison.Ordinal), e);
+                throw new IOException(e.Message.Replace(scratchPath, Path.TrimEndingDirectorySeparator(directory), StringComparison.Ordinal), e);
             }
             finally
             {
-                RetryingFileOperations.DeleteDirectory(scratch);
+                RetryingFileOperations.DeleteDirectory(scratchPath);
             }
         });
         return command;
     }
 
     // A database beyond the default quota shows that etcd has a larger one, which its files do not record.
-    private static long QuotaBytes(long configured, EtcdDirectory source)
+    private static long QuotaBytes(long configuredBytes, EtcdDirectory source)
     {
         long defaultQuota = new EtcdApiOptions().QuotaBytes;
-        return configured != 0 ? configured : new FileInfo(source.Database.Path).Length > defaultQuota ? -1 : defaultQuota;
+        return configuredBytes != 0 ? configuredBytes : new FileInfo(source.Database.Path).Length > defaultQuota ? -1 : defaultQuota;
     }
 
-    private static bool IsInUse(string database)
+    private static bool IsInUse(string databasePath)
     {
         try
         {
-            File.OpenRead(database).Dispose();
+            File.OpenRead(databasePath).Dispose();
             return false;
         }
         catch (IOException)
         {
-            return File.Exists(database);
+            return File.Exists(databasePath);
         }
     }
 
     // Only etcd can copy its database consistently while it runs. The snapshot files, the database and the log are copied in that order, because each
     // must be at least as recent as the one before.
     private static async Task<EtcdDirectory> CopyRunningMemberAsync(
-        string directory, string? log, EtcdConnection member, string scratch, CancellationToken cancellationToken)
+        string directory, string? log, EtcdConnection member, string scratchPath, CancellationToken cancellationToken)
     {
         using EtcdConnection connection = member;
-        string database = DataDirectoryLayout.EtcdDatabasePath(scratch);
+        string databasePath = DataDirectoryLayout.EtcdDatabasePath(scratchPath);
         OfflineStoreCopy.CopyFolder(
-            Path.GetDirectoryName(DataDirectoryLayout.EtcdDatabasePath(directory))!, Path.GetDirectoryName(database)!, "*.snap");
+            Path.GetDirectoryName(DataDirectoryLayout.EtcdDatabasePath(directory))!, Path.GetDirectoryName(databasePath)!, "*.snap");
         ulong responderId;
         try
         {
             responderId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Id;
-            await using FileStream file = OwnerOnlyFiles.Create(database);
+            await using FileStream file = OwnerOnlyFiles.Create(databasePath);
             await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
         }
         catch (IOException e)
@@ -101,12 +102,12 @@ internal static class CheckEtcdCommand
             throw new IOException(
                 $"etcd is running on {directory}, so its database must be fetched over the API; give its URL in --endpoints. {e.Message}", e);
         }
-        string copiedLog = Path.Combine(DataDirectoryLayout.MemberPath(scratch), "wal");
-        OfflineStoreCopy.CopyFolder(log ?? Path.Combine(DataDirectoryLayout.MemberPath(directory), "wal"), copiedLog, "*.wal");
-        ulong owner = EtcdFiles.Log.EtcdLog.Read(copiedLog, static _ => false).NodeId;
-        return owner == responderId
-            ? EtcdDirectory.Open(scratch)
-            : throw new IOException($"{connection.Url} is member {responderId:x}, but {directory} belongs to member {owner:x}; "
+        string copiedLogPath = Path.Combine(DataDirectoryLayout.MemberPath(scratchPath), "wal");
+        OfflineStoreCopy.CopyFolder(log ?? Path.Combine(DataDirectoryLayout.MemberPath(directory), "wal"), copiedLogPath, "*.wal");
+        ulong logOwnerId = EtcdFiles.Log.EtcdLog.Read(copiedLogPath, static _ => false).NodeId;
+        return logOwnerId == responderId
+            ? EtcdDirectory.Open(scratchPath)
+            : throw new IOException($"{connection.Url} is member {responderId:x}, but {directory} belongs to member {logOwnerId:x}; "
                 + "give that member's URL in --endpoints.");
     }
 

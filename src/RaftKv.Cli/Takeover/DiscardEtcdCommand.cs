@@ -21,17 +21,23 @@ internal static class DiscardEtcdCommand
     public static Command Create(ToolOutput output)
     {
         Option<string> folder = new("--data-dir") { Description = "the directory that was taken over", Required = true };
-        Option<string?> logFolder = new("--wal-dir") { Description = "etcd's log directory, if it is separate; the server's own log is kept" };
-        Option<bool> force = new("--force")
+        Option<string?> walDirOption = new("--wal-dir") { Description = "etcd's log directory, if it is separate; the server's own log is kept" };
+        Option<bool> forceOption = new("--force")
         {
             Description = "remove them even if etcd has run since the takeover or a backup was restored there; that data is lost",
         };
-        Option<string> format = ToolOutput.FormatOption();
-        Command command = new("discard-etcd", "remove the files of an etcd whose data was taken over") { folder, logFolder, force, format };
+        Option<string> formatOption = ToolOutput.FormatOption();
+        Command command = new("discard-etcd", "remove the files of an etcd whose data was taken over")
+        {
+            folder,
+            walDirOption,
+            forceOption,
+            formatOption,
+        };
         command.SetAction(parsed =>
         {
             string directory = parsed.GetValue(folder)!;
-            string? walDirectory = parsed.GetValue(logFolder);
+            string? walDirectory = parsed.GetValue(walDirOption);
             string etcdMemberPath = DataDirectoryLayout.MemberPath(directory);
             if (!EtcdDirectory.Exists(directory))
                 throw new IOException($"{etcdMemberPath} holds no files of etcd; there is nothing to remove.");
@@ -41,25 +47,25 @@ internal static class DiscardEtcdCommand
                     $"The etcd files in {etcdMemberPath} were not removed, because they are the only copy of the data. To import the data "
                     + $"into RaftKv, start raftkv serve on {directory} first.");
             }
-            if (!parsed.GetValue(force) && EtcdFileChangeDetector.MayBeNewerThanStore(directory, walDirectory))
+            if (!parsed.GetValue(forceOption) && EtcdFileChangeDetector.MayBeNewerThanStore(directory, walDirectory))
             {
                 throw new IOException(
                     $"The etcd files in {etcdMemberPath} were not removed, because they have changed since RaftKv imported them. To import the "
                     + $"changes, start raftkv serve on {directory} first. To discard the changes, add --force.");
             }
-            bool isLogInside = ContainsLog(Path.Combine(etcdMemberPath, "wal"));
-            string? separateLog = ContainsLog(walDirectory) ? walDirectory : null;
-            if (separateLog is not null && !parsed.GetValue(force)
-                && EtcdIds.Node(EtcdLog.Read(separateLog, static _ => false).NodeId).Value != identity.NodeId)
+            bool isLogInDataDirectory = ContainsLog(Path.Combine(etcdMemberPath, "wal"));
+            string? separateLogPath = ContainsLog(walDirectory) ? walDirectory : null;
+            if (separateLogPath is not null && !parsed.GetValue(forceOption)
+                && EtcdIds.Node(EtcdLog.Read(separateLogPath, static _ => false).NodeId).Value != identity.NodeId)
             {
                 throw new IOException(
-                    $"{separateLog} holds the log of a different member than {directory}; specify this member's --wal-dir, or add --force to delete "
-                    + "that log anyway.");
+                    $"{separateLogPath} holds the log of a different member than {directory}; specify this member's --wal-dir, "
+                    + "or add --force to delete that log anyway.");
             }
-            Remove(directory);
-            if (ContainsLog(separateLog))
-                RemoveLog(separateLog);
-            Report(output, parsed.GetValue(format)!, etcdMemberPath, separateLog, isLogInside);
+            RemoveEtcdFiles(directory);
+            if (ContainsLog(separateLogPath))
+                RemoveLog(separateLogPath);
+            Report(output, parsed.GetValue(formatOption)!, etcdMemberPath, separateLogPath, isLogInDataDirectory);
         });
         return command;
     }
@@ -67,16 +73,16 @@ internal static class DiscardEtcdCommand
     private static bool ContainsLog([NotNullWhen(true)] string? folder) =>
         Directory.Exists(folder) && Directory.EnumerateFiles(folder, SegmentPattern).Any();
 
-    private static void Report(ToolOutput output, string format, string etcdMemberPath, string? separateLog, bool wasLogInside)
+    private static void Report(ToolOutput output, string format, string etcdMemberPath, string? separateLogPath, bool wasLogInDataDirectory)
     {
         JsonObject result = new() { ["removed from"] = etcdMemberPath };
         List<string> lines = [$"Removed the files of etcd in {etcdMemberPath}"];
-        if (separateLog is not null)
+        if (separateLogPath is not null)
         {
-            result["log removed from"] = separateLog;
-            lines.Add($"Removed the log of etcd in {separateLog}");
+            result["log removed from"] = separateLogPath;
+            lines.Add($"Removed the log of etcd in {separateLogPath}");
         }
-        else if (!wasLogInside)
+        else if (!wasLogInDataDirectory)
         {
             result["note"] = LogNotFoundMessage;
             lines.Add(LogNotFoundMessage);
@@ -93,15 +99,15 @@ internal static class DiscardEtcdCommand
     }
 
     // Delete the database first. Without it, a starting server ignores the remaining files.
-    private static void Remove(string directory)
+    private static void RemoveEtcdFiles(string directory)
     {
-        string database = DataDirectoryLayout.EtcdDatabasePath(directory);
-        string databaseFolder = Path.GetDirectoryName(database)!;
-        if (File.Exists(database))
+        string databasePath = DataDirectoryLayout.EtcdDatabasePath(directory);
+        string databaseFolder = Path.GetDirectoryName(databasePath)!;
+        if (File.Exists(databasePath))
         {
             // This fails while etcd is running, because etcd locks the file.
-            File.OpenRead(database).Dispose();
-            RetryingFileOperations.Delete(database);
+            File.OpenRead(databasePath).Dispose();
+            RetryingFileOperations.Delete(databasePath);
             OwnerOnlyFiles.FlushDirectory(databaseFolder);
         }
         OfflineStoreCopy.DeleteFolder(databaseFolder);

@@ -103,7 +103,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         }
         finally
         {
-            RemoveStaged();
+            RemoveStagedStore();
         }
     }
 
@@ -111,9 +111,9 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
     {
         try
         {
-            RemoveStaged();
+            RemoveStagedStore();
             EtcdSummary summary = TakeoverStoreBuilder.Build(
-                source, _stagingPath, settings.Peers.ListenAddresses[0], settings.LeaseTimeMin, settings.ActivatesFormats,
+                source, _stagingPath, settings.PeerUrlResolver.ListenAddresses[0], settings.LeaseTimeMin, settings.ActivatesFormats,
                 count => log.Info("taking over versions of keys", ("count", count)));
             EtcdOrigin origin = EtcdOrigin.Capture(_dataDirectory, EtcdOrigin.GetBackupFingerprint(source), StoreStateSummary.Of(summary));
             origin.Write(_stagingPath);
@@ -145,24 +145,24 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         string logHint = WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is { } folder && Directory.Exists(folder)
             ? $" and its log {folder} out of {settings.LogDirectory}"
             : "";
-        string flag = settings.LogDirectory is null ? "" : $" --wal-dir={settings.LogDirectory}";
+        string walDirFlag = settings.LogDirectory is null ? "" : $" --wal-dir={settings.LogDirectory}";
         return await storeCopy.IsContinuationOfAsync(etcdCopy).ConfigureAwait(false) ? false : throw new IOException(
             $"both etcd and raftkv have written in {_dataDirectory}, and their changes cannot be merged: etcd is at revision "
                 + $"{etcdCopy.State.Revision}, raftkv at {storeCopy.State.Revision}. Make the same choice on all members. To keep etcd's data, move "
                 + $"{StorePath} out of {_dataDirectory}{logHint}; to keep raftkv's data, run raftkv discard-etcd --force "
-                + $"--data-dir={_dataDirectory}{flag}. Nothing was changed.");
+                + $"--data-dir={_dataDirectory}{walDirFlag}. Nothing was changed.");
     }
 
     // The old store becomes a data directory of its own, so that a server can still be started on it.
     private void ArchiveStore()
     {
-        string time = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
-        string archivePath = Path.Combine(_dataDirectory, RollbackCopyFinder.SupersededFolderName, time);
+        string timestamp = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
+        string archivePath = Path.Combine(_dataDirectory, RollbackCopyFinder.SupersededFolderName, timestamp);
         OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberPath(archivePath));
         OwnerOnlyFiles.Move(StorePath, DataDirectoryLayout.StandardStorePath(archivePath));
         log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", archivePath));
         if (WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is { } folder && Directory.Exists(folder))
-            log.Warn("its log is set aside too", ("wal-dir", WalDirectoryLocator.ArchiveLog(folder, time)));
+            log.Warn("its log is set aside too", ("wal-dir", WalDirectoryLocator.ArchiveLog(folder, timestamp)));
     }
 
     // The new store is built with its log inside. When it starts, it moves the log into this folder.
@@ -190,7 +190,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
     }
 
     // A failure is only a warning. If the leftovers block a later build, that build reports the error.
-    private void RemoveStaged()
+    private void RemoveStagedStore()
     {
         try
         {
@@ -208,14 +208,14 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         if (settings.ForcesNewCluster)
             return;
         EtcdPeerDetector detector = new(certificates);
-        EtcdMemberInfo[] others = [.. source.Members.Members.Where(member => member.Id != source.Log.NodeId)];
-        string?[] versions = await Task.WhenAll(others.Select(other => detector.FindVersionAsync(other.PeerUrls[0]))).ConfigureAwait(false);
-        for (int index = 0; index < others.Length; index++)
+        EtcdMemberInfo[] otherMembers = [.. source.Members.Members.Where(member => member.Id != source.Log.NodeId)];
+        string?[] versions = await Task.WhenAll(otherMembers.Select(other => detector.FindVersionAsync(other.PeerUrls[0]))).ConfigureAwait(false);
+        for (int index = 0; index < otherMembers.Length; index++)
         {
             if (versions[index] is { } version)
             {
                 throw new IOException(
-                    $"member {others[index].Name} at {others[index].PeerUrls[0]} still runs as etcd {version}, "
+                    $"member {otherMembers[index].Name} at {otherMembers[index].PeerUrls[0]} still runs as etcd {version}, "
                     + "and etcd and raftkv members cannot form one cluster; stop all members, then start all of them as raftkv.");
             }
         }

@@ -21,19 +21,20 @@ internal static class EtcdFileChangeDetector
     /// <exception cref="IOException">It cannot be determined.</exception>
     public static EtcdOrigin? MatchOrigin(string dataDirectory, string? logDirectory)
     {
-        if (EtcdOrigin.Read(DataDirectoryLayout.StorePath(dataDirectory)) is { } recorded)
-            return recorded.RefreshIfUnchanged(dataDirectory);
-        return DataDirectoryLayout.FindLegacyStorePath(dataDirectory) is { } store
-            && DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory) is { } identity
-            ? InferOrigin(dataDirectory, logDirectory, store, identity)
+        if (EtcdOrigin.Read(DataDirectoryLayout.StorePath(dataDirectory)) is { } recordedOrigin)
+            return recordedOrigin.RefreshIfUnchanged(dataDirectory);
+        return DataDirectoryLayout.FindLegacyStorePath(dataDirectory) is { } storePath
+            && DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory) is { } identityPath
+            ? InferOrigin(dataDirectory, logDirectory, storePath, identityPath)
             : null;
     }
 
     // Handles a store in the old layout, which has no origin record. The store's content can prove that it was built from other etcd files.
     // Modification times are only a hint.
-    private static EtcdOrigin? InferOrigin(string dataDirectory, string? logDirectory, string store, string identityFile)
+    private static EtcdOrigin? InferOrigin(string dataDirectory, string? logDirectory, string storePath, string identityFile)
     {
-        bool isModified = IsModifiedAfterTakeover(DataDirectoryLayout.EtcdDatabasePath(dataDirectory), store, File.GetLastWriteTimeUtc(identityFile));
+        bool isModified = IsModifiedAfterTakeover(
+            DataDirectoryLayout.EtcdDatabasePath(dataDirectory), storePath, File.GetLastWriteTimeUtc(identityFile));
         EtcdDirectory source;
         try
         {
@@ -47,39 +48,39 @@ internal static class EtcdFileChangeDetector
         {
             MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)!;
             // A takeover starts the store's log after the last entry that etcd knew to be committed.
-            ulong? logStart = ReadLogStart(store);
+            ulong? logStart = ReadLogStart(storePath);
             if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || logStart < source.Known
                 || logStart > source.Log.LastIndex)
                 return null;
-            string? backup = EtcdOrigin.GetBackupFingerprint(source);
-            if (!isModified || (backup is null && logStart == source.Log.LastIndex))
-                return EtcdOrigin.Capture(dataDirectory, backup, null);
-            return backup is null ? null : throw new IOException(
-                $"{DataDirectoryLayout.MemberPath(dataDirectory)} holds a restored backup that was written or copied after {store} was created. "
-                + $"To serve the backup, move {store} out of {dataDirectory}; to keep the current store, run raftkv discard-etcd --force.");
+            string? backupFingerprint = EtcdOrigin.GetBackupFingerprint(source);
+            if (!isModified || (backupFingerprint is null && logStart == source.Log.LastIndex))
+                return EtcdOrigin.Capture(dataDirectory, backupFingerprint, null);
+            return backupFingerprint is null ? null : throw new IOException(
+                $"{DataDirectoryLayout.MemberPath(dataDirectory)} holds a restored backup that was written or copied after {storePath} was created. "
+                + $"To serve the backup, move {storePath} out of {dataDirectory}; to keep the current store, run raftkv discard-etcd --force.");
         }
     }
 
     // Whether the database was modified after the takeover. Copying a directory resets the modification times, so they are trusted only if the store
     // has files from both before and after the takeover. Otherwise the database must be newer by more than TimestampTolerance.
-    private static bool IsModifiedAfterTakeover(string database, string store, DateTime takeoverTime)
+    private static bool IsModifiedAfterTakeover(string database, string storePath, DateTime takeoverTime)
     {
-        DateTime[] times = [.. Directory.GetFiles(store, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];
-        bool areTimesReliable = times.Any(time => time < takeoverTime) && times.Any(time => time > takeoverTime);
+        DateTime[] writeTimes = [.. Directory.GetFiles(storePath, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];
+        bool areTimesReliable = writeTimes.Any(time => time < takeoverTime) && writeTimes.Any(time => time > takeoverTime);
         return File.GetLastWriteTimeUtc(database) - takeoverTime > (areTimesReliable ? TimeSpan.Zero : TimestampTolerance);
     }
 
     // Returns the index just before the first entry of the store's log, or null if the first segment is gone.
-    private static ulong? ReadLogStart(string store)
+    private static ulong? ReadLogStart(string storePath)
     {
-        const string FirstSegment = "0000000000000000001.wal";
-        using IStorageDirectory? log = OsDirectory.OpenExisting(Path.Combine(store, "wal"));
+        const string FirstSegmentName = "0000000000000000001.wal";
+        using IStorageDirectory? log = OsDirectory.OpenExisting(Path.Combine(storePath, "wal"));
         try
         {
-            WalRecordInfo? first = log?.Exists(FirstSegment) == true
-                ? WalInspector.Records(log, FirstSegment).FirstOrDefault(record => record.Type is "Entry" or "Release")
+            WalRecordInfo? firstRecord = log?.Exists(FirstSegmentName) == true
+                ? WalInspector.Records(log, FirstSegmentName).FirstOrDefault(record => record.Type is "Entry" or "Release")
                 : null;
-            return first is null ? null : (ulong)(first.Type == "Entry" ? first.Index - 1 : first.Index);
+            return firstRecord is null ? null : (ulong)(firstRecord.Type == "Entry" ? firstRecord.Index - 1 : firstRecord.Index);
         }
         catch (Storage.StorageCorruptException)
         {

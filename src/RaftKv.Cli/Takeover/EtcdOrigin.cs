@@ -18,16 +18,16 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     private const string FileName = "etcd-origin.json";
 
     /// <summary>Describes the files as they are now.</summary>
-    public static EtcdOrigin Capture(string dataDirectory, string? backup, StoreStateSummary? state)
+    public static EtcdOrigin Capture(string dataDirectory, string? backupFingerprint, StoreStateSummary? state)
     {
         FileInfo database = new(DataDirectoryLayout.EtcdDatabasePath(dataDirectory));
-        return new EtcdOrigin(database.Length, database.LastWriteTimeUtc, Hash(database), backup, state);
+        return new EtcdOrigin(database.Length, database.LastWriteTimeUtc, Hash(database), backupFingerprint, state);
     }
 
     /// <summary>Reads a store's origin record. Returns null if there is none.</summary>
-    public static EtcdOrigin? Read(string store)
+    public static EtcdOrigin? Read(string storePath)
     {
-        string path = Path.Combine(store, FileName);
+        string path = Path.Combine(storePath, FileName);
         try
         {
             return File.Exists(path) ? JsonSerializer.Deserialize(File.ReadAllBytes(path), EtcdOriginJsonContext.Default.EtcdOrigin) : null;
@@ -39,12 +39,12 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         }
     }
 
-    public static void Delete(string store)
+    public static void Delete(string storePath)
     {
-        if (!File.Exists(Path.Combine(store, FileName)))
+        if (!File.Exists(Path.Combine(storePath, FileName)))
             return;
-        RetryingFileOperations.Delete(Path.Combine(store, FileName));
-        OwnerOnlyFiles.FlushDirectory(store);
+        RetryingFileOperations.Delete(Path.Combine(storePath, FileName));
+        OwnerOnlyFiles.FlushDirectory(storePath);
     }
 
     /// <summary>
@@ -56,15 +56,15 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         if (source.Log is not { LastTerm: 1, State: { Term: 1, Vote: not 0 } })
             return null;
         byte[] lastVersion = [];
-        BoltCursor versions = source.Database.Read(EtcdDatabase.Keys);
-        while (versions.MoveNext())
-            lastVersion = [.. versions.Key, .. versions.Value];
+        BoltCursor versionCursor = source.Database.Read(EtcdDatabase.Keys);
+        while (versionCursor.MoveNext())
+            lastVersion = [.. versionCursor.Key, .. versionCursor.Value];
         ulong authRevision = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(source.Database, EtcdDatabase.Auth), "authRevision");
         return $"{source.Log.ClusterId:x} {source.Log.NodeId:x} {Math.Max(1, authRevision)} {Convert.ToHexStringLower(SHA256.HashData(lastVersion))}";
     }
 
-    public void Write(string store) =>
-        OwnerOnlyFiles.Write(Path.Combine(store, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJsonContext.Default.EtcdOrigin));
+    public void Write(string storePath) =>
+        OwnerOnlyFiles.Write(Path.Combine(storePath, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJsonContext.Default.EtcdOrigin));
 
     /// <summary>Returns this record with the database's current modification time if the database is unchanged, otherwise null.</summary>
     public EtcdOrigin? RefreshIfUnchanged(string dataDirectory)

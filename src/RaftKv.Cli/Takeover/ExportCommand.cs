@@ -19,27 +19,33 @@ internal static class ExportCommand
 
     public static Command Create(ToolOutput output, ServerConnectionOptions server)
     {
-        Option<string> target = new("--output")
+        Option<string> outputOption = new("--output")
         {
             Description = "the data directory to write; for several members, the parent folder of their directories",
             Required = true,
         };
-        Option<string?> source = new("--data-dir")
+        Option<string?> dataDirOption = new("--data-dir")
         {
             Description = "the data directory of a stopped member; by default, the data comes from a running member",
         };
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> format = ToolOutput.FormatOption();
-        Command command = new("export", "write data directories for etcd, to migrate back") { target, source, walDirOption, format };
+        Option<string> formatOption = ToolOutput.FormatOption();
+        Command command = new("export", "write data directories for etcd, to migrate back")
+        {
+            outputOption,
+            dataDirOption,
+            walDirOption,
+            formatOption,
+        };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            string folder = parsed.GetValue(target)!;
+            string folder = parsed.GetValue(outputOption)!;
             void ReportProgress(long done, long total) => output.ShowProgress("writing", done, total);
-            (IReadOnlyList<string> directories, long revision) = parsed.GetValue(source) is { } directory
+            (IReadOnlyList<string> directories, long revision) = parsed.GetValue(dataDirOption) is { } directory
                 ? await ExportStoppedAsync(directory, parsed.GetValue(walDirOption), folder, ReportProgress, cancellationToken).ConfigureAwait(false)
                 : await ExportRunningAsync(server.ConnectToOne(parsed), folder, ReportProgress, cancellationToken).ConfigureAwait(false);
-            output.ReportDirectories(parsed.GetValue(format)!, "Wrote", directories, revision, OldLogWarning);
+            output.ReportDirectories(parsed.GetValue(formatOption)!, "Wrote", directories, revision, OldLogWarning);
         });
         return command;
     }
@@ -71,17 +77,17 @@ internal static class ExportCommand
         using EtcdConnection connection = member;
         ulong clusterId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).ClusterId;
         IReadOnlyList<EtcdMemberInfo> members = await connection.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        string snapshot = Path.TrimEndingDirectorySeparator(folder) + ".snapshot";
+        string snapshotPath = Path.TrimEndingDirectorySeparator(folder) + ".snapshot";
         try
         {
-            await using (FileStream file = OwnerOnlyFiles.Create(snapshot))
+            await using (FileStream file = OwnerOnlyFiles.Create(snapshotPath))
                 await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
-            using EtcdSnapshotFile content = EtcdSnapshotFile.Open(snapshot, requiresDigest: true);
-            return (EtcdFolders.Write(folder, clusterId, members, content, progress), content.Examine().Revision);
+            using EtcdSnapshotFile snapshotFile = EtcdSnapshotFile.Open(snapshotPath, requiresDigest: true);
+            return (EtcdFolders.Write(folder, clusterId, members, snapshotFile, progress), snapshotFile.Examine().Revision);
         }
         finally
         {
-            RetryingFileOperations.Delete(snapshot);
+            RetryingFileOperations.Delete(snapshotPath);
         }
     }
 }

@@ -24,21 +24,21 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     public StoreStateSummary State { get; }
 
     /// <summary>Copies a store and its log into a folder, and opens the copy. Leftovers of an interrupted call are removed first.</summary>
-    public static async Task<OfflineStoreCopy> OpenAsync(string original, string? logDirectory, string folder)
+    public static async Task<OfflineStoreCopy> OpenAsync(string originalPath, string? logDirectory, string folder)
     {
         KeyValueStore? store = null;
         try
         {
             DeleteFolder(folder);
-            CopyFolder(original, folder);
-            if (WalDirectoryLocator.Find(original, logDirectory) is { } log && log != Path.GetFullPath(Path.Combine(original, "wal")))
-                CopyFolder(log, Path.Combine(folder, "wal"));
-            ForcedCluster forced = StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = folder }, ClusterName);
+            CopyFolder(originalPath, folder);
+            if (WalDirectoryLocator.Find(originalPath, logDirectory) is { } logPath && logPath != Path.GetFullPath(Path.Combine(originalPath, "wal")))
+                CopyFolder(logPath, Path.Combine(folder, "wal"));
+            ForcedCluster forcedCluster = StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = folder }, ClusterName);
             store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
             {
                 DataDirectory = folder,
                 ClusterId = ClusterName,
-                NodeId = forced.NodeId,
+                NodeId = forcedCluster.NodeId,
                 Listen = new IPEndPoint(IPAddress.Loopback, 0),
                 RequestTimeout = TimeSpan.FromMinutes(10),
             }).ConfigureAwait(false);
@@ -55,14 +55,14 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     }
 
     /// <summary>Whether this store is a continuation of another: it once had the same state, and only keys have changed since.</summary>
-    public async Task<bool> IsContinuationOfAsync(OfflineStoreCopy earlier)
+    public async Task<bool> IsContinuationOfAsync(OfflineStoreCopy earlierCopy)
     {
-        long revision = earlier.State.Revision;
-        if (revision > State.Revision || earlier.State != State with { Revision = revision })
+        long revision = earlierCopy.State.Revision;
+        if (revision > State.Revision || earlierCopy.State != State with { Revision = revision })
             return false;
         try
         {
-            return await HashAsync(revision).ConfigureAwait(false) == await earlier.HashAsync(revision).ConfigureAwait(false);
+            return await HashAsync(revision).ConfigureAwait(false) == await earlierCopy.HashAsync(revision).ConfigureAwait(false);
         }
         catch (CompactedException)
         {

@@ -18,7 +18,7 @@ internal static class OfflineStoreOpener
                 LogDirectory = WalDirectoryLocator.Find(DataDirectoryLayout.StorePath(dataDirectory), logDirectory),
                 ClusterId = identity.StoreName,
                 NodeId = new NodeId(identity.NodeId),
-                Members = identity.Addresses(),
+                Members = identity.GetInitialAddresses(),
                 JoinsExisting = identity.Joined,
                 Listen = new IPEndPoint(IPAddress.Loopback, 0),
             },

@@ -34,11 +34,11 @@ internal static class TakeoverStoreBuilder
             ClusterId = identity.StoreName,
             NodeId = new NodeId(identity.NodeId),
             Listen = listen,
-            Members = identity.Addresses(),
+            Members = identity.GetInitialAddresses(),
             ActivatesFormats = activatesFormats,
         };
         EtcdSummary summary = EtcdTakeover.Load(source, options, leaseTimeMin, progress);
-        MemberIdentityFile.WriteInto(folder, identity);
+        MemberIdentityFile.WriteToStoreDirectory(folder, identity);
         return summary;
     }
 

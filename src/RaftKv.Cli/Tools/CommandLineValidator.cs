@@ -20,20 +20,20 @@ internal static class CommandLineValidator
     public static string? FindUnknownOptionError(ParseResult parsed, string[] args)
     {
         Command command = parsed.CommandResult.Command;
-        Token? previous = null;
+        Token? previousToken = null;
         foreach (Token token in parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
         {
             // Skip the values of options, which may begin with a dash, as in the password -abc. The value in --name=value is skipped too, because it
             // is not a separate element of args.
-            bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
-                && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
+            bool isValue = previousToken is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
+                && command.Options.Any(option => option.Name == previousToken.Value && option.Arity.MinimumNumberOfValues > 0);
             if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)
                 && OptionNamePattern.Match(token.Value) is { Success: true } name)
             {
                 return $"{NameOf(parsed.CommandResult)} has no option {name.Groups[1].Value}; --help lists its options. "
                     + "To pass an argument that begins with a dash, put -- before it.";
             }
-            previous = token;
+            previousToken = token;
         }
         return null;
     }
@@ -45,9 +45,9 @@ internal static class CommandLineValidator
     public static string? FindPathError(ParseResult parsed)
     {
         Command command = parsed.CommandResult.Command;
-        bool isSnapshot = parsed.CommandResult.Parent is CommandResult { Command.Name: "snapshot" };
+        bool isSnapshotCommand = parsed.CommandResult.Parent is CommandResult { Command.Name: "snapshot" };
         string? ValidatePath(string name, string path) =>
-            isSnapshot && name == "file" && BucketUrl.IsBucketUrl(path)
+            isSnapshotCommand && name == "file" && BucketUrl.IsBucketUrl(path)
                 ? BucketUrl.Validate(name, path)
                 : LocalPathValidator.FindErrorUnlessExists(name, path);
         return command.Options.Concat<Symbol>(command.Arguments).Where(symbol => PathOptionNames.Contains(symbol.Name))

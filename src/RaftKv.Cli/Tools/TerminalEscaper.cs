@@ -8,26 +8,26 @@ namespace RaftKv.Cli.Tools;
 internal static class TerminalEscaper
 {
     /// <param name="text">The text to escape.</param>
-    /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
-    public static string Escape(string text, bool keepsLines = false) =>
-        text.Any(char.IsControl) ? Escape(Encoding.UTF8.GetBytes(text), keepsLines) : text;
+    /// <param name="keepsLineBreaks">Whether line feeds and tabs stay as they are.</param>
+    public static string Escape(string text, bool keepsLineBreaks = false) =>
+        text.Any(char.IsControl) ? Escape(Encoding.UTF8.GetBytes(text), keepsLineBreaks) : text;
 
     /// <param name="bytes">The bytes to escape.</param>
-    /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
-    public static string Escape(ReadOnlySpan<byte> bytes, bool keepsLines = false)
+    /// <param name="keepsLineBreaks">Whether line feeds and tabs stay as they are.</param>
+    public static string Escape(ReadOnlySpan<byte> bytes, bool keepsLineBreaks = false)
     {
         StringBuilder escaped = new();
         while (!bytes.IsEmpty)
         {
             bool isText = Rune.DecodeFromUtf8(bytes, out Rune rune, out int length) == OperationStatus.Done;
-            if (isText && (!Rune.IsControl(rune) || (keepsLines && rune.Value is '\n' or '\t')))
+            if (isText && (!Rune.IsControl(rune) || (keepsLineBreaks && rune.Value is '\n' or '\t')))
             {
                 escaped.Append(rune.ToString());
             }
             else
             {
-                foreach (byte part in bytes[..length])
-                    escaped.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
+                foreach (byte rawByte in bytes[..length])
+                    escaped.Append(CultureInfo.InvariantCulture, $"\\x{rawByte:x2}");
             }
             bytes = bytes[length..];
         }

@@ -16,7 +16,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     };
 
     // Progress overwrites its own line, which works only on a terminal.
-    private readonly bool _isErrorTerminal = ReferenceEquals(errors, StandardStreams.Errors) && !Console.IsErrorRedirected;
+    private readonly bool _isStderrTerminal = ReferenceEquals(errors, StandardStreams.Errors) && !Console.IsErrorRedirected;
     private long _lastPercent = -1;
     private string? _lastWaitReason;
 
@@ -69,7 +69,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     }
 
     /// <summary>Writes a line with control characters escaped.</summary>
-    public void WriteLine(string line) => output.WriteLine(TerminalEscaper.Escape(line, keepsLines: true));
+    public void WriteLine(string line) => output.WriteLine(TerminalEscaper.Escape(line, keepsLineBreaks: true));
 
     /// <summary>Writes data unchanged, for a pipe or a file.</summary>
     public void WriteRawLine(string data) => output.WriteLine(data);
@@ -77,16 +77,17 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     /// <summary>Writes the program's own text unchanged: JSON, or a command for the terminal.</summary>
     public void Write(string text) => output.Write(text);
 
-    /// <summary>Writes a table with a header. Empty columns are omitted unless <c>showsEmpty</c> is set.</summary>
-    public void WriteTable(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmpty = false)
+    /// <summary>Writes a table with a header. Empty columns are omitted unless <c>showsEmptyColumns</c> is set.</summary>
+    public void WriteTable(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmptyColumns = false)
     {
-        static string Cell(JsonObject row, string name) => TerminalEscaper.Escape($"{row[name]}");
-        string[] names = [.. columns.Where(name => showsEmpty || rows.Any(row => $"{row[name]}".Length > 0))];
-        int[] widths = [.. names.Select(name => rows.Select(row => Cell(row, name).Length).Append(name.Length).Max())];
-        string Line(Func<string, string> cell) => string.Join("  ", names.Select((name, index) => cell(name).PadRight(widths[index]))).TrimEnd();
-        output.WriteLine(Line(name => name));
+        static string FormatCell(JsonObject row, string name) => TerminalEscaper.Escape($"{row[name]}");
+        string[] names = [.. columns.Where(name => showsEmptyColumns || rows.Any(row => $"{row[name]}".Length > 0))];
+        int[] widths = [.. names.Select(name => rows.Select(row => FormatCell(row, name).Length).Append(name.Length).Max())];
+        string FormatLine(Func<string, string> getCell) =>
+            string.Join("  ", names.Select((name, index) => getCell(name).PadRight(widths[index]))).TrimEnd();
+        output.WriteLine(FormatLine(name => name));
         foreach (JsonObject row in rows)
-            output.WriteLine(Line(name => Cell(row, name)));
+            output.WriteLine(FormatLine(name => FormatCell(row, name)));
     }
 
     /// <summary>Creates the <c>--yes</c> option, with which scripts skip <see cref="Confirm"/>.</summary>
@@ -95,9 +96,9 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     /// <summary>Prompts the user for confirmation. Returns false if there is no interactive terminal.</summary>
     public bool PromptUser(string warning)
     {
-        if (!_isErrorTerminal || Console.IsInputRedirected)
+        if (!_isStderrTerminal || Console.IsInputRedirected)
             return false;
-        errors.Write($"{TerminalEscaper.Escape(warning, keepsLines: true)}\nContinue? [y/N] ");
+        errors.Write($"{TerminalEscaper.Escape(warning, keepsLineBreaks: true)}\nContinue? [y/N] ");
         return Console.ReadLine()?.Trim() is "y" or "Y" or "yes";
     }
 
@@ -111,7 +112,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     /// <summary>Shows on a terminal what the command is waiting for, whenever the reason changes.</summary>
     public void ShowWaiting(string reason)
     {
-        if (_isErrorTerminal && reason != _lastWaitReason)
+        if (_isStderrTerminal && reason != _lastWaitReason)
             errors.WriteLine($"waiting: {TerminalEscaper.Escape(_lastWaitReason = reason)}");
     }
 
@@ -123,7 +124,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     public void ShowProgress(string label, long done, long total)
     {
         long percent = total <= 0 ? FullPercent : done * FullPercent / total;
-        if (!_isErrorTerminal || percent == _lastPercent)
+        if (!_isStderrTerminal || percent == _lastPercent)
             return;
         _lastPercent = percent;
         errors.Write(string.Create(CultureInfo.InvariantCulture, $"\r{label}: {percent} %{(done >= total ? "\n" : "")}"));

@@ -14,13 +14,13 @@ public sealed class ClusterAdministration
 {
     private const int ChecksumBytes = 32;
 
-    private readonly EndpointBalancer _connections;
+    private readonly EndpointBalancer _balancer;
     private readonly RetryingCallRunner _callRunner;
     private readonly ClientAuthenticator _authenticator;
 
     internal ClusterAdministration(EndpointBalancer connections, RetryingCallRunner calls, ClientAuthenticator authenticator)
     {
-        (_connections, _callRunner, _authenticator) = (connections, calls, authenticator);
+        (_balancer, _callRunner, _authenticator) = (connections, calls, authenticator);
         Users = new UserAdministration(calls);
     }
 
@@ -51,10 +51,10 @@ public sealed class ClusterAdministration
     public async Task<ClusterMember> AddMemberAsync(string peerUrl, bool isLearner = false, CancellationToken cancellationToken = default)
     {
         MemberAddRequest request = new() { PeerURLs = { peerUrl }, IsLearner = isLearner };
-        MemberAddResponse added = await _callRunner.RunAsync(
+        MemberAddResponse addResponse = await _callRunner.RunAsync(
             CallKind.Write, attempt => attempt.Endpoint.ClusterClient.MemberAddAsync(request, attempt.Options).ResponseAsync, cancellationToken)
             .ConfigureAwait(false);
-        return ToClusterMember(added.Member);
+        return ToClusterMember(addResponse.Member);
     }
 
     /// <summary>Removes a member permanently.</summary>
@@ -80,10 +80,10 @@ public sealed class ClusterAdministration
     /// <summary>Transfers leadership to a voter. The current leader must be one of the client's endpoints.</summary>
     public async Task MoveLeaderAsync(ulong id, CancellationToken cancellationToken = default)
     {
-        IReadOnlyList<EndPointStatus> all = await GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false);
-        string? leader = all.FirstOrDefault(status => status.Failure is null && status.MemberId == status.LeaderId)?.EndPoint;
-        EndpointConnection endpoint = _connections.All.FirstOrDefault(connection => connection.Address == leader)
-            ?? throw all.FirstOrDefault(status => status.Failure?.Error == RaftKvError.AccessDenied)?.Failure
+        IReadOnlyList<EndPointStatus> statuses = await GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false);
+        string? leader = statuses.FirstOrDefault(status => status.Failure is null && status.MemberId == status.LeaderId)?.EndPoint;
+        EndpointConnection endpoint = _balancer.Connections.FirstOrDefault(connection => connection.Address == leader)
+            ?? throw statuses.FirstOrDefault(status => status.Failure?.Error == RaftKvError.AccessDenied)?.Failure
                 ?? new RaftKvException("None of the endpoints is the leader. Add the leader's address to the endpoints, or wait until a leader is "
                     + "elected.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
         MoveLeaderRequest request = new() { TargetID = id };
@@ -101,7 +101,7 @@ public sealed class ClusterAdministration
     /// <param name="waits">Whether to retry an endpoint that refuses the connection, until the request timeout.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<IReadOnlyList<EndPointStatus>> GetStatusAsync(bool waits, CancellationToken cancellationToken = default) =>
-        await Task.WhenAll(_connections.All.Select(endpoint => QueryStatusAsync(endpoint, waits, cancellationToken))).ConfigureAwait(false);
+        await Task.WhenAll(_balancer.Connections.Select(endpoint => QueryStatusAsync(endpoint, waits, cancellationToken))).ConfigureAwait(false);
 
     /// <summary>Asks a member to collect diagnostic facts about all members, as JSON, for <c>raftkv doctor</c>. etcd does not support this.</summary>
     /// <param name="withHashes">Whether each member also hashes its store, which is slow.</param>
@@ -124,8 +124,8 @@ public sealed class ClusterAdministration
         cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Dismisses former members, and returns the progress of the last erasure as JSON.</summary>
-    internal async Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, attempt => attempt.Endpoint.ErasuresClient.DismissAsync(new() { Members = { members } }, attempt.Options).ResponseAsync,
+    internal async Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken) => (await CallExtensionAsync(
+        CallKind.Write, attempt => attempt.Endpoint.ErasuresClient.DismissAsync(new() { Members = { memberIds } }, attempt.Options).ResponseAsync,
         "cannot dismiss former members", cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Returns the progress of the last erasure as JSON.</summary>
@@ -138,11 +138,16 @@ public sealed class ClusterAdministration
     /// <returns>A description of each alarm that was active.</returns>
     public async Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken = default)
     {
-        AlarmResponse response = await AlarmAsync(new AlarmRequest(), cancellationToken).ConfigureAwait(false);
+        AlarmResponse response = await SendAlarmRequestAsync(new AlarmRequest(), cancellationToken).ConfigureAwait(false);
         foreach (AlarmMember alarm in response.Alarms)
         {
-            AlarmRequest deactivate = new() { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
-            await AlarmAsync(deactivate, cancellationToken).ConfigureAwait(false);
+            AlarmRequest deactivateRequest = new()
+            {
+                Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                MemberID = alarm.MemberID,
+                Alarm = alarm.Alarm,
+            };
+            await SendAlarmRequestAsync(deactivateRequest, cancellationToken).ConfigureAwait(false);
         }
         return [.. response.Alarms.Select(alarm => $"{alarm.Alarm} of member {alarm.MemberID:x}")];
     }
@@ -245,7 +250,7 @@ public sealed class ClusterAdministration
         }
     }
 
-    private async Task<AlarmResponse> AlarmAsync(AlarmRequest request, CancellationToken cancellationToken) => await _callRunner.RunAsync(
+    private async Task<AlarmResponse> SendAlarmRequestAsync(AlarmRequest request, CancellationToken cancellationToken) => await _callRunner.RunAsync(
         CallKind.RetryableWrite, attempt => attempt.Endpoint.MaintenanceClient.AlarmAsync(request, attempt.Options).ResponseAsync, cancellationToken)
         .ConfigureAwait(false);
 

@@ -11,7 +11,7 @@ internal sealed class DeadlinePool(TimeProvider clock)
     /// <summary>Begins an attempt.</summary>
     /// <param name="timeout">The attempt's timeout.</param>
     /// <param name="cancellationToken">Cancels the attempt early.</param>
-    public Deadline Begin(TimeSpan timeout, CancellationToken cancellationToken)
+    public Deadline StartDeadline(TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (!_pool.TryDequeue(out CancellationTokenSource? source))
             source = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock);
@@ -21,7 +21,7 @@ internal sealed class DeadlinePool(TimeProvider clock)
         return new Deadline(this, source, cancellationToken.UnsafeRegister(static state => ((CancellationTokenSource)state!).Cancel(), source));
     }
 
-    private void End(CancellationTokenSource source)
+    private void ReturnToPool(CancellationTokenSource source)
     {
         if (source.TryReset())
             _pool.Enqueue(source);
@@ -37,7 +37,7 @@ internal sealed class DeadlinePool(TimeProvider clock)
         public void Dispose()
         {
             registration.Dispose();
-            owner.End(source);
+            owner.ReturnToPool(source);
         }
     }
 }

@@ -9,9 +9,9 @@ namespace RaftKv.Client.Calls;
 /// always sent after its reads began, so they stay linearizable. If a batch is rejected, each read is retried alone, because the error may concern
 /// only one of them.
 /// </remarks>
-/// <param name="calls">Sends the requests.</param>
+/// <param name="callRunner">Sends the requests.</param>
 /// <param name="time">The client's clock.</param>
-internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
+internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider time)
 {
     /// <summary>The number of requests in flight at which reads begin to be batched.</summary>
     /// <remarks>With a value of 1, a hundred concurrent callers are served a third slower. With a thousand callers, it makes no difference.</remarks>
@@ -28,8 +28,8 @@ internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
 
     private readonly Scheduler _scheduler = Scheduler.Of(time);
     private readonly Lock _lock = new();
-    private readonly Queue<WaitingRead> _waiting = [];
-    private int _inFlight;
+    private readonly Queue<WaitingRead> _waitingReads = [];
+    private int _inFlightCount;
     private long _lastProgressAt;
     private int _batchSizeMax = BatchSizeMax;
     private int _averageValueBytes;
@@ -46,12 +46,12 @@ internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
     {
         cancellationToken.ThrowIfCancellationRequested();
         long startedAt = time.GetTimestamp();
-        if (EnqueueIfBusy(request, startedAt) is { } waiting)
+        if (EnqueueIfBusy(request, startedAt) is { } waitingRead)
         {
-            RangeResponse? batched;
-            using (cancellationToken.UnsafeRegister(static (read, token) => ((WaitingRead)read!).Cancel(token), waiting))
-                batched = await waiting.Task.ConfigureAwait(false);
-            return batched ?? await SendSingleAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
+            RangeResponse? batchedResponse;
+            using (cancellationToken.UnsafeRegister(static (read, token) => ((WaitingRead)read!).Cancel(token), waitingRead))
+                batchedResponse = await waitingRead.Task.ConfigureAwait(false);
+            return batchedResponse ?? await SendSingleAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
         }
         try
         {
@@ -66,25 +66,25 @@ internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
     // Queues the read. Returns null instead if the read should be sent immediately, and counts it as in flight.
     private WaitingRead? EnqueueIfBusy(RangeRequest request, long startedAt)
     {
-        WaitingRead waiting;
+        WaitingRead waitingRead;
         lock (_lock)
         {
             bool isStuck = IsStuck(startedAt);
-            if (_inFlight < InFlightRequestsMax || _batchSizeMax == 0)
+            if (_inFlightCount < InFlightRequestsMax || _batchSizeMax == 0)
             {
-                _inFlight++;
+                _inFlightCount++;
                 _lastProgressAt = startedAt;
                 return null;
             }
-            waiting = new WaitingRead(request, startedAt, _scheduler);
-            _waiting.Enqueue(waiting);
+            waitingRead = new WaitingRead(request, startedAt, _scheduler);
+            _waitingReads.Enqueue(waitingRead);
             if (!isStuck)
-                return waiting;
-            _inFlight++;
+                return waitingRead;
+            _inFlightCount++;
             _lastProgressAt = startedAt;
         }
         StartBatchLoop();
-        return waiting;
+        return waitingRead;
     }
 
     private void OnRequestCompleted()
@@ -113,11 +113,11 @@ internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
         {
             long now = time.GetTimestamp();
             // More requests than the limit means that an extra one was started during a stall. It has taken over this request's slot.
-            bool isReplaced = _inFlight > InFlightRequestsMax && !IsStuck(now);
+            bool isSurplusSlot = _inFlightCount > InFlightRequestsMax && !IsStuck(now);
             _lastProgressAt = now;
-            if (_waiting.Count > 0 && !isReplaced)
+            if (_waitingReads.Count > 0 && !isSurplusSlot)
                 return false;
-            _inFlight--;
+            _inFlightCount--;
             return true;
         }
     }
@@ -128,7 +128,7 @@ internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
         {
             int countMax = Math.Clamp(TargetResponseBytes / Math.Max(1, _averageValueBytes), 1, Math.Max(1, _batchSizeMax));
             List<WaitingRead> batch = [];
-            while (batch.Count < countMax && _waiting.TryDequeue(out WaitingRead? read))
+            while (batch.Count < countMax && _waitingReads.TryDequeue(out WaitingRead? read))
             {
                 if (!read.Task.IsCompleted)
                     batch.Add(read);
@@ -146,29 +146,29 @@ internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
             request.Success.Add(new RequestOp { RequestRange = read.Request });
         try
         {
-            TxnResponse response = await calls.RunAsync(
+            TxnResponse response = await callRunner.RunAsync(
                 CallKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, endpoint: null,
                 reads[0].StartedAt,
                 CancellationToken.None).ConfigureAwait(false);
             long valueBytes = 0;
-            using DedicatedThread.Scope schedulerScope = _scheduler.EnterContext();
+            using DedicatedThread.SynchronizationContextScope schedulerScope = _scheduler.EnterContext();
             for (int index = 0; index < reads.Count; index++)
             {
-                RangeResponse found = response.Responses[index].ResponseRange;
-                found.Header = response.Header;
-                valueBytes += found.Kvs.Count == 0 ? 0 : found.Kvs[0].Value.Length;
-                reads[index].TrySetResult(found);
+                RangeResponse rangeResponse = response.Responses[index].ResponseRange;
+                rangeResponse.Header = response.Header;
+                valueBytes += rangeResponse.Kvs.Count == 0 ? 0 : rangeResponse.Kvs[0].Value.Length;
+                reads[index].TrySetResult(rangeResponse);
             }
             Volatile.Write(ref _averageValueBytes, (int)(valueBytes / reads.Count));
         }
         catch (Exception error)
         {
             AdjustBatchLimits(error, reads.Count);
-            using DedicatedThread.Scope schedulerScope = _scheduler.EnterContext();
+            using DedicatedThread.SynchronizationContextScope schedulerScope = _scheduler.EnterContext();
             foreach (WaitingRead read in reads)
             {
                 if (error is RaftKvException { Error: RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy }
-                    && calls.IsPastRetryCutoff(read.StartedAt))
+                    && callRunner.IsPastRetryCutoff(read.StartedAt))
                     read.TrySetException(error);
                 else
                     read.TrySetResult(null);
@@ -189,7 +189,8 @@ internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
         }
     }
 
-    private ValueTask<RangeResponse> SendSingleAsync(RangeRequest request, long startedAt, CancellationToken cancellationToken) => calls.RunAsync(
+    private ValueTask<RangeResponse> SendSingleAsync(
+        RangeRequest request, long startedAt, CancellationToken cancellationToken) => callRunner.RunAsync(
         CallKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, endpoint: null, startedAt,
         cancellationToken);
 

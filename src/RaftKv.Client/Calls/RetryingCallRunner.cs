@@ -7,19 +7,19 @@ namespace RaftKv.Client.Calls;
 /// <summary>
 /// Runs requests, with retries and failover until the deadline where that is safe. A failure reports whether the request may have been applied.
 /// </summary>
-/// <param name="connections">The endpoints.</param>
+/// <param name="balancer">The endpoints.</param>
 /// <param name="authenticator">The client's credentials.</param>
 /// <param name="timeout">How long a request may take.</param>
 /// <param name="time">The client's clock.</param>
 /// <param name="metrics">The client's metrics.</param>
 /// <param name="stopping">Canceled when the client is closed, which closes all connections.</param>
 internal sealed class RetryingCallRunner(
-    EndpointBalancer connections, ClientAuthenticator authenticator, TimeSpan timeout, TimeProvider time, ClientMetrics metrics,
+    EndpointBalancer balancer, ClientAuthenticator authenticator, TimeSpan timeout, TimeProvider time, ClientMetrics metrics,
     CancellationToken stopping)
 {
     private const int TokenRenewalsMax = 3;
 
-    private readonly DeadlinePool _deadlines = new(time);
+    private readonly DeadlinePool _deadlinePool = new(time);
 
     // No attempt starts after this much of the timeout. The deadline would interrupt such an attempt, and leave its outcome unknown.
     private readonly TimeSpan _retryCutoff = timeout * 0.95;
@@ -57,15 +57,15 @@ internal sealed class RetryingCallRunner(
         for (int attempts = 1; ; attempts++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            EndpointConnection connection = endpoint ?? connections.Next();
+            EndpointConnection connection = endpoint ?? balancer.NextConnection();
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
-            using DeadlinePool.Deadline deadline = _deadlines.Begin(AttemptTimeout(kind, startedAt), cancellationToken);
+            using DeadlinePool.Deadline deadline = _deadlinePool.StartDeadline(AttemptTimeout(kind, startedAt), cancellationToken);
             RpcException error;
             try
             {
                 if (stopping.IsCancellationRequested)
                     throw ClosedError(mayHaveHappened, null);
-                TimeSpan connectTimeout = endpoint is null ? connections.ProbeTimeout : timeout;
+                TimeSpan connectTimeout = endpoint is null ? balancer.ProbeTimeout : timeout;
                 if (!connection.IsConnected && kind != CallKind.LeaseRenewal)
                     await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
                 if (authenticator.IsLoginRequired)
@@ -94,8 +94,8 @@ internal sealed class RetryingCallRunner(
             if (RpcErrorClassifier.IsCompacted(error) || RpcErrorClassifier.IsFutureRevision(error))
                 throw error;
             // Report an invalid request only if no earlier attempt may have been applied. Another member, with other limits, may have accepted one.
-            if (!mayHaveHappened && RpcErrorClassifier.AsInvalidRequest(error) is { } invalid)
-                throw invalid;
+            if (!mayHaveHappened && RpcErrorClassifier.AsInvalidRequest(error) is { } invalidRequestError)
+                throw invalidRequestError;
             RetryDecision decision = RpcErrorClassifier.Classify(error);
             if (kind < CallKind.RetryableWrite || error is UnsentException)
                 decision = decision with { Outcome = WriteOutcome.NotApplied };
@@ -108,38 +108,38 @@ internal sealed class RetryingCallRunner(
             if (decision.Retry == Retry.WithNewToken && authenticator.HasUser && tokenRenewals++ < TokenRenewalsMax
                 && await TryRenewTokenAsync(headers, connection, mayHaveHappened, deadline.Token).ConfigureAwait(false))
                 continue;
-            TimeSpan pause = connections.RetryDelay(attempts);
-            if (!MayRetry(kind, decision, attempts, mayHaveHappened) || time.GetElapsedTime(startedAt) + pause >= _retryCutoff)
+            TimeSpan retryDelay = balancer.RetryDelay(attempts);
+            if (!MayRetry(kind, decision, attempts, mayHaveHappened) || time.GetElapsedTime(startedAt) + retryDelay >= _retryCutoff)
             {
                 RaftKvException failure = CreateException(connection, error, decision, mayHaveHappened);
                 metrics.RecordRequest(time, startedAt, failure.Outcome);
                 throw failure;
             }
-            await PauseAsync(pause, cancellationToken).ConfigureAwait(false);
+            await PauseAsync(retryDelay, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
     public bool IsPastRetryCutoff(long startedAt) => time.GetElapsedTime(startedAt) >= _retryCutoff;
 
-    private async Task PauseAsync(TimeSpan pause, CancellationToken cancellationToken)
+    private async Task PauseAsync(TimeSpan retryDelay, CancellationToken cancellationToken)
     {
-        if (pause == TimeSpan.Zero)
+        if (retryDelay == TimeSpan.Zero)
             return;
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
-        await Task.Delay(pause, time, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
+        await Task.Delay(retryDelay, time, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs.
     private TimeSpan AttemptTimeout(CallKind kind, long startedAt)
     {
         TimeSpan remaining = timeout - time.GetElapsedTime(startedAt);
-        TimeSpan attemptTimeout = kind != CallKind.Write && connections.Count > 1 ? remaining / 2 : remaining;
+        TimeSpan attemptTimeout = kind != CallKind.Write && balancer.Count > 1 ? remaining / 2 : remaining;
         return attemptTimeout > TimeSpan.FromMilliseconds(1) ? attemptTimeout : TimeSpan.FromMilliseconds(1);
     }
 
     private bool MayRetry(CallKind kind, RetryDecision decision, int attempts, bool mayHaveHappened) => (kind != CallKind.Write || !mayHaveHappened)
-        && (decision.Retry == Retry.Later || (decision.Retry == Retry.OnAnotherMember && attempts < connections.Count));
+        && (decision.Retry == Retry.Later || (decision.Retry == Retry.OnAnotherMember && attempts < balancer.Count));
 
     // If logging in fails permanently, the request fails with that error.
     private async Task<bool> TryRenewTokenAsync(

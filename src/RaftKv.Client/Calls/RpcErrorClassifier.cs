@@ -45,8 +45,8 @@ internal static class RpcErrorClassifier
     {
         if (exception.Status.DebugException is { } cause)
             return ClassifyConnectionError(cause);
-        if (Find(exception.Status.Detail) is { } known)
-            return known;
+        if (Find(exception.Status.Detail) is { } knownDecision)
+            return knownDecision;
         return exception.StatusCode switch
         {
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => NoResponse,

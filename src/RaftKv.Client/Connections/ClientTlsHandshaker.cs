@@ -11,17 +11,17 @@ internal sealed class ClientTlsHandshaker(RaftKvClientOptions options)
 
     /// <summary>Runs the TLS handshake. The result owns the connection. If the handshake fails, the connection is closed.</summary>
     /// <exception cref="AuthenticationException">The server is not trusted, or a file cannot be used; the message says why.</exception>
-    public async Task<Stream> HandshakeAsync(Stream plain, string host, CancellationToken cancellationToken)
+    public async Task<Stream> HandshakeAsync(Stream plainStream, string host, CancellationToken cancellationToken)
     {
-        SslStream tls = new(plain, leaveInnerStreamOpen: false);
+        SslStream tlsStream = new(plainStream, leaveInnerStreamOpen: false);
         try
         {
-            await tls.AuthenticateAsClientAsync(LoadOptions(host), cancellationToken).ConfigureAwait(false);
-            return tls;
+            await tlsStream.AuthenticateAsClientAsync(LoadOptions(host), cancellationToken).ConfigureAwait(false);
+            return tlsStream;
         }
         catch
         {
-            await tls.DisposeAsync().ConfigureAwait(false);
+            await tlsStream.DisposeAsync().ConfigureAwait(false);
             throw;
         }
     }
@@ -30,9 +30,9 @@ internal sealed class ClientTlsHandshaker(RaftKvClientOptions options)
     {
         try
         {
-            SslClientAuthenticationOptions tls = CertificateUtilities.CreateClientTlsOptions(_files.Trusted, _files.Certificate, _files.Key);
-            (tls.TargetHost, tls.ApplicationProtocols) = (host, [SslApplicationProtocol.Http2]);
-            return tls;
+            SslClientAuthenticationOptions tlsOptions = CertificateUtilities.CreateClientTlsOptions(_files.Trusted, _files.Certificate, _files.Key);
+            (tlsOptions.TargetHost, tlsOptions.ApplicationProtocols) = (host, [SslApplicationProtocol.Http2]);
+            return tlsOptions;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {

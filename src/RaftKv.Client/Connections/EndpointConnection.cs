@@ -24,10 +24,10 @@ internal sealed class EndpointConnection : IDisposable
     private readonly Lock _lock = new();
 
     // The probe's failure, or null if it succeeded. The probe is discarded when a connection closes or a request gets no response.
-    private volatile Task<Exception?>? _probe;
+    private volatile Task<Exception?>? _probeTask;
     private volatile bool _isDisposed;
     private long _backoffStartedAt;
-    private long _failures;
+    private long _failureCount;
 
     public EndpointConnection(Uri address, RaftKvClientOptions options, ChannelFactory channelFactory, TimeProvider time, ILogger log)
     {
@@ -74,11 +74,11 @@ internal sealed class EndpointConnection : IDisposable
     public Erasures.ErasuresClient ErasuresClient { get; }
 
     /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
-    public bool IsInBackoff => Volatile.Read(ref _failures) is > 0 and var failures
-        && _time.GetElapsedTime(Volatile.Read(ref _backoffStartedAt)) < Backoff.Delay(BackoffMin, BackoffMax, failures);
+    public bool IsInBackoff => Volatile.Read(ref _failureCount) is > 0 and var failureCount
+        && _time.GetElapsedTime(Volatile.Read(ref _backoffStartedAt)) < Backoff.Delay(BackoffMin, BackoffMax, failureCount);
 
     /// <summary>Whether the server has responded on the current connection.</summary>
-    public bool IsConnected => _probe is { IsCompletedSuccessfully: true, Result: null };
+    public bool IsConnected => _probeTask is { IsCompletedSuccessfully: true, Result: null };
 
     /// <summary>Starts a probe in the background.</summary>
     public void ProbeInBackground() => _ = GetOrStartProbe();
@@ -103,7 +103,7 @@ internal sealed class EndpointConnection : IDisposable
     /// <summary>Ends the backoff after a response.</summary>
     public void ResetBackoff()
     {
-        if (Volatile.Read(ref _failures) != 0 && Interlocked.Exchange(ref _failures, 0) != 0)
+        if (Volatile.Read(ref _failureCount) != 0 && Interlocked.Exchange(ref _failureCount, 0) != 0)
             ClientLog.Answers(_log, Address);
     }
 
@@ -114,9 +114,9 @@ internal sealed class EndpointConnection : IDisposable
         // Concurrent requests see the same failure, which must extend the backoff only once.
         if (IsInBackoff)
             return;
-        long previousFailures = Volatile.Read(ref _failures);
+        long previousFailureCount = Volatile.Read(ref _failureCount);
         Volatile.Write(ref _backoffStartedAt, _time.GetTimestamp());
-        if (Interlocked.Exchange(ref _failures, previousFailures + 1) == 0)
+        if (Interlocked.Exchange(ref _failureCount, previousFailureCount + 1) == 0)
             ClientLog.Rests(_log, Address, reason);
     }
 
@@ -133,15 +133,15 @@ internal sealed class EndpointConnection : IDisposable
     {
         lock (_lock)
         {
-            if (_probe is { IsCompleted: true })
-                _probe = null;
+            if (_probeTask is { IsCompleted: true })
+                _probeTask = null;
         }
     }
 
     private Task<Exception?> GetOrStartProbe()
     {
         lock (_lock)
-            return _probe is { } probe && (!probe.IsCompleted || IsConnected) ? probe : _probe = ProbeAsync();
+            return _probeTask is { } probeTask && (!probeTask.IsCompleted || IsConnected) ? probeTask : _probeTask = ProbeAsync();
     }
 
     private async Task<Exception?> ProbeAsync()

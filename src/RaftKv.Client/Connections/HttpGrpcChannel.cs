@@ -11,7 +11,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
 {
     private readonly GrpcChannel _channel;
     private readonly HttpClient _http;
-    private readonly ClientTlsHandshaker? _tls;
+    private readonly ClientTlsHandshaker? _tlsHandshaker;
     private readonly Uri _probeAddress;
     private readonly TimeSpan _keepAliveTimeout;
     private readonly Action _onClosed;
@@ -20,7 +20,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
     {
         _onClosed = onClosed;
         _probeAddress = new Uri(address, "/grpc.health.v1.Health/Check");
-        _tls = address.Scheme == Uri.UriSchemeHttps ? new ClientTlsHandshaker(options) : null;
+        _tlsHandshaker = address.Scheme == Uri.UriSchemeHttps ? new ClientTlsHandshaker(options) : null;
         _keepAliveTimeout = options.KeepAliveInterval / 2;
         SocketsHttpHandler handler = new()
         {
@@ -77,9 +77,11 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             : await Dns.GetHostAddressesAsync(endPoint.Host, cancellationToken).ConfigureAwait(false);
         Socket socket = await ParallelSocketDialer.DialAsync(addresses, endPoint.Port, cancellationToken).ConfigureAwait(false);
         TcpKeepalive.Enable(socket, _keepAliveTimeout);
-        CloseNotifyingStream plain = new(socket, _onClosed);
+        CloseNotifyingStream plainStream = new(socket, _onClosed);
         // Set up TLS here and not in the handler, which would keep using the certificates that it loaded at startup.
-        return _tls is null ? plain : await _tls.HandshakeAsync(plain, _probeAddress.IdnHost, cancellationToken).ConfigureAwait(false);
+        return _tlsHandshaker is null
+            ? plainStream
+            : await _tlsHandshaker.HandshakeAsync(plainStream, _probeAddress.IdnHost, cancellationToken).ConfigureAwait(false);
     }
 
     private sealed class CloseNotifyingStream(Socket socket, Action onClosed) : NetworkStream(socket, ownsSocket: true)

@@ -11,17 +11,17 @@ internal sealed class MessageSizeErrorRewriter(HttpMessageHandler inner) : Deleg
     public const string DotNetMessage = "Received message exceeds the maximum configured message size.";
     public const string EtcdMessage = "grpc: received message larger than max";
 
-    private const string Header = "grpc-message";
+    private const string MessageHeaderName = "grpc-message";
 
     protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
         HttpResponseMessage response = await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
         // An error that precedes any response has its status in the headers instead of the trailers.
-        if (response.Headers.NonValidated.TryGetValues(Header, out HeaderStringValues text)
+        if (response.Headers.NonValidated.TryGetValues(MessageHeaderName, out HeaderStringValues text)
             && Uri.UnescapeDataString(text.ToString()) == DotNetMessage)
         {
-            response.Headers.Remove(Header);
-            response.Headers.TryAddWithoutValidation(Header, EtcdMessage);
+            response.Headers.Remove(MessageHeaderName);
+            response.Headers.TryAddWithoutValidation(MessageHeaderName, EtcdMessage);
         }
         return response;
     }

@@ -15,27 +15,29 @@ internal static class ParallelSocketDialer
         List<Task<Socket>> attempts = [];
         try
         {
-            for (int next = 0; next < addresses.Length || attempts.Count > 0;)
+            for (int nextIndex = 0; nextIndex < addresses.Length || attempts.Count > 0;)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                if (next < addresses.Length)
-                    attempts.Add(ConnectAsync(new IPEndPoint(addresses[next++], port), cancellation.Token));
-                Task delay = Task.Delay(next < addresses.Length ? AttemptDelay : Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation.Token);
-                if (await Task.WhenAny([.. attempts, delay]).ConfigureAwait(false) is not Task<Socket> completed || !attempts.Remove(completed))
+                if (nextIndex < addresses.Length)
+                    attempts.Add(ConnectAsync(new IPEndPoint(addresses[nextIndex++], port), cancellation.Token));
+                Task delayTask = Task.Delay(
+                    nextIndex < addresses.Length ? AttemptDelay : Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation.Token);
+                if (await Task.WhenAny([.. attempts, delayTask]).ConfigureAwait(false) is not Task<Socket> completedAttempt
+                    || !attempts.Remove(completedAttempt))
                     continue;
-                if (completed.Exception is null || (attempts.Count == 0 && next == addresses.Length))
-                    return await completed.ConfigureAwait(false);
+                if (completedAttempt.Exception is null || (attempts.Count == 0 && nextIndex == addresses.Length))
+                    return await completedAttempt.ConfigureAwait(false);
             }
             throw new SocketException((int)SocketError.HostNotFound);
         }
         finally
         {
             await cancellation.CancelAsync().ConfigureAwait(false);
-            foreach (Task<Socket> leftover in attempts)
+            foreach (Task<Socket> abandonedAttempt in attempts)
             {
-                await ((Task)leftover).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (leftover.IsCompletedSuccessfully)
-                    leftover.Result.Dispose();
+                await ((Task)abandonedAttempt).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (abandonedAttempt.IsCompletedSuccessfully)
+                    abandonedAttempt.Result.Dispose();
             }
         }
     }

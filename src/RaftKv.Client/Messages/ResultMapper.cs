@@ -52,10 +52,10 @@ internal static class ResultMapper
     {
         if (pairs.Count == 0)
             return [];
-        KeyValue[] all = new KeyValue[pairs.Count];
-        for (int index = 0; index < all.Length; index++)
-            all[index] = ToKeyValue(pairs[index]);
-        return all;
+        KeyValue[] keyValues = new KeyValue[pairs.Count];
+        for (int index = 0; index < keyValues.Length; index++)
+            keyValues[index] = ToKeyValue(pairs[index]);
+        return keyValues;
     }
 
     private static TransactionResult ToTransactionResult(TxnResponse response, long revision, ref long currentRevision)

@@ -12,7 +12,7 @@ internal static class EtcdErrorMapper
     public static Status? Translate(Exception exception, bool isRead) => exception switch
     {
         RpcException rpcError => rpcError.Status,
-        InvalidRequestException invalid => Translate(invalid),
+        InvalidRequestException invalidRequest => Translate(invalidRequest),
         CompactedException => EtcdErrorStatus.Compacted,
         FutureRevisionException => EtcdErrorStatus.FutureRevision,
         RaftKvException error => Translate(error, isRead),
@@ -23,13 +23,13 @@ internal static class EtcdErrorMapper
         _ => null,
     };
 
-    private static Status Translate(InvalidRequestException invalid) => invalid.Error switch
+    private static Status Translate(InvalidRequestException invalidRequest) => invalidRequest.Error switch
     {
         RequestError.KeyEmpty => EtcdErrorStatus.KeyNotProvided,
         RequestError.RequestTooLarge => EtcdErrorStatus.RequestTooLarge,
         RequestError.TooManyOperations => EtcdErrorStatus.TooManyOperations,
         RequestError.DuplicateKey => EtcdErrorStatus.DuplicateKey,
-        _ => new Status(StatusCode.InvalidArgument, $"etcdserver: {invalid.Message}"),
+        _ => new Status(StatusCode.InvalidArgument, $"etcdserver: {invalidRequest.Message}"),
     };
 
     private static Status Translate(RaftKvException error, bool isRead) => WriteStatusMessages.ErrorToReport(error) switch

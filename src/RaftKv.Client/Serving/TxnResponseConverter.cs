@@ -11,15 +11,17 @@ internal static class TxnResponseConverter
     public static TxnResponse ToResponse(TxnRequest request, TransactionResult result, ResponseHeader header)
     {
         TxnResponse response = new() { Header = header, Succeeded = result.Succeeded };
-        RepeatedField<RequestOp> executed = result.Succeeded ? request.Success : request.Failure;
+        RepeatedField<RequestOp> executedOperations = result.Succeeded ? request.Success : request.Failure;
         response.Responses.Capacity = result.Results.Count;
         // All puts have the transaction's revision, so those that return no pair share one message.
         ResponseOp? put = null;
         for (int index = 0; index < result.Results.Count; index++)
         {
-            OperationResult inner = result.Results[index];
+            OperationResult operationResult = result.Results[index];
             response.Responses.Add(
-                inner is PutResult { Previous: null } ? put ??= ToResponse(executed[index], inner) : ToResponse(executed[index], inner));
+                operationResult is PutResult { Previous: null }
+                    ? put ??= ToResponse(executedOperations[index], operationResult)
+                    : ToResponse(executedOperations[index], operationResult));
         }
         return response;
     }

@@ -25,30 +25,30 @@ internal static class ClientOptionBinder
     /// <returns>What is wrong, as the rest of a sentence that begins with the option's name; null on success.</returns>
     public static string? Set(RaftKvClientOptions options, string name, string value)
     {
-        if (!Setters.TryGetValue(name, out Func<RaftKvClientOptions, string, string?>? set))
+        if (!Setters.TryGetValue(name, out Func<RaftKvClientOptions, string, string?>? setter))
             return $"is not a client option. The options are {string.Join(", ", Setters.Keys)}.";
-        return set(options, value) is { } expected ? $"is '{SecretRedactor.Redact(value)}', but must be {expected}." : null;
+        return setter(options, value) is { } expectedFormat ? $"is '{SecretRedactor.Redact(value)}', but must be {expectedFormat}." : null;
     }
 
-    private static Func<RaftKvClientOptions, string, string?> TextSetter(Action<RaftKvClientOptions, string> set) => (options, value) =>
+    private static Func<RaftKvClientOptions, string, string?> TextSetter(Action<RaftKvClientOptions, string> setter) => (options, value) =>
     {
-        set(options, value);
+        setter(options, value);
         return null;
     };
 
-    private static Func<RaftKvClientOptions, string, string?> DurationSetter(Action<RaftKvClientOptions, TimeSpan> set) => (options, value) =>
+    private static Func<RaftKvClientOptions, string, string?> DurationSetter(Action<RaftKvClientOptions, TimeSpan> setter) => (options, value) =>
     {
-        if (DurationSettingParser.Parse(value) is not { } time)
+        if (DurationSettingParser.Parse(value) is not { } duration)
             return DurationSettingParser.ExpectedFormat;
-        set(options, time);
+        setter(options, duration);
         return null;
     };
 
-    private static Func<RaftKvClientOptions, string, string?> SizeSetter(Action<RaftKvClientOptions, int> set) => (options, value) =>
+    private static Func<RaftKvClientOptions, string, string?> SizeSetter(Action<RaftKvClientOptions, int> setter) => (options, value) =>
     {
         if (!int.TryParse(SettingValueParser.ExpandSize(value), CultureInfo.InvariantCulture, out int bytes))
             return SettingValueParser.ExpectedSizeFormat;
-        set(options, bytes);
+        setter(options, bytes);
         return null;
     };
 }

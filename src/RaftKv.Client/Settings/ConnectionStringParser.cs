@@ -21,13 +21,13 @@ internal static class ConnectionStringParser
         string text = options.EndPoints.Trim();
         if (!text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
             return options;
-        RaftKvClientOptions resolved = options.Copy();
+        RaftKvClientOptions resolvedOptions = options.Copy();
         (string address, string query) = SplitAt(text[Scheme.Length..], text.IndexOf('?', StringComparison.Ordinal) - Scheme.Length);
         if (address.LastIndexOf('@') is >= 0 and var index)
         {
             (string credentials, address) = SplitAt(address, index);
             (string user, string password) = SplitAt(credentials, credentials.IndexOf(':', StringComparison.Ordinal));
-            (resolved.User, resolved.Password) = (Uri.UnescapeDataString(user), Uri.UnescapeDataString(password));
+            (resolvedOptions.User, resolvedOptions.Password) = (Uri.UnescapeDataString(user), Uri.UnescapeDataString(password));
         }
         string? scheme = null;
         foreach (string setting in query.Split('&', StringSplitOptions.RemoveEmptyEntries))
@@ -35,14 +35,14 @@ internal static class ConnectionStringParser
             (string name, string value) = SplitAt(setting, setting.IndexOf('=', StringComparison.Ordinal));
             (name, value) = (Uri.UnescapeDataString(name), Uri.UnescapeDataString(value));
             if (name.Equals(TlsOptionName, StringComparison.OrdinalIgnoreCase))
-                scheme = (SettingValueParser.ParseBool(value) ?? throw InvalidOptions("'tls' after the '?' must be true or false."))
+                scheme = (SettingValueParser.ParseBool(value) ?? throw InvalidOptionsError("'tls' after the '?' must be true or false."))
                     ? "https://"
                     : "http://";
-            else if (ClientOptionBinder.Set(resolved, name, value) is { } error)
-                throw InvalidOptions(MayContainPassword(query) ? RedactedOptionMessage : $"'{name}' after the '?' {error}");
+            else if (ClientOptionBinder.Set(resolvedOptions, name, value) is { } error)
+                throw InvalidOptionsError(MayContainPassword(query) ? RedactedOptionMessage : $"'{name}' after the '?' {error}");
         }
-        resolved.EndPoints = string.Join(',', address.TrimEnd('/').Split(',').Select(endPoint => scheme + endPoint.Trim()));
-        return resolved;
+        resolvedOptions.EndPoints = string.Join(',', address.TrimEnd('/').Split(',').Select(endPoint => scheme + endPoint.Trim()));
+        return resolvedOptions;
     }
 
     private static bool MayContainPassword(string query) =>
@@ -51,5 +51,6 @@ internal static class ConnectionStringParser
     // Splits a text around the character at an index. With a negative index, the whole text is the first part.
     private static (string Before, string After) SplitAt(string text, int index) => index < 0 ? (text, "") : (text[..index], text[(index + 1)..]);
 
-    private static RaftKvException InvalidOptions(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+    private static RaftKvException InvalidOptionsError(string message) =>
+        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

@@ -10,14 +10,14 @@ internal sealed class ClientMetrics : IDisposable
 
     private readonly Meter _meter = new(Name);
     private readonly Histogram<double> _requestDuration;
-    private readonly Counter<long> _failures;
+    private readonly Counter<long> _failureCounter;
     private readonly Counter<long> _watchStreamsStarted;
     private int _activeWatchCount;
 
     public ClientMetrics()
     {
         _requestDuration = _meter.CreateHistogram<double>("raftkv.client.request.duration", "s");
-        _failures = _meter.CreateCounter<long>("raftkv.client.failures", "{attempt}");
+        _failureCounter = _meter.CreateCounter<long>("raftkv.client.failures", "{attempt}");
         _watchStreamsStarted = _meter.CreateCounter<long>("raftkv.client.watch.streams", "{stream}");
         _meter.CreateObservableGauge("raftkv.client.watches", () => Volatile.Read(ref _activeWatchCount), "{watch}");
     }
@@ -42,13 +42,13 @@ internal sealed class ClientMetrics : IDisposable
 
     /// <summary>Counts a failed attempt. The request may still succeed at another endpoint.</summary>
     public void RecordFailure(string endPoint, RaftKvError error) =>
-        _failures.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
+        _failureCounter.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
 
     /// <summary>Counts a new watch stream.</summary>
     public void RecordStreamStarted(string endPoint) => _watchStreamsStarted.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
 
     /// <summary>Adjusts the number of active watches.</summary>
-    public void AddActiveWatches(int change) => Interlocked.Add(ref _activeWatchCount, change);
+    public void AddActiveWatches(int delta) => Interlocked.Add(ref _activeWatchCount, delta);
 
     public void Dispose() => _meter.Dispose();
 }

@@ -16,23 +16,23 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
     private readonly Dictionary<long, RemoteWatch> _watches = [];
 
     // The pending create requests. A rejection carries no watch ID, so responses are matched by their order.
-    private readonly Queue<long> _pendingCreates = [];
-    private long _lastId;
+    private readonly Queue<long> _pendingCreateIds = [];
+    private long _lastWatchId;
 
     /// <summary>The requests to send.</summary>
     public ChannelReader<WatchRequest> Requests => _requests.Reader;
 
     /// <summary>Creates the watch at the server, from the next revision that it needs.</summary>
-    public void Create(RemoteWatch watch)
+    public void CreateWatch(RemoteWatch watch)
     {
-        watch.Id = ++_lastId;
+        watch.Id = ++_lastWatchId;
         _watches.Add(watch.Id, watch);
-        _pendingCreates.Enqueue(watch.Id);
+        _pendingCreateIds.Enqueue(watch.Id);
         _requests.Writer.TryWrite(new WatchRequest { CreateRequest = watch.BuildCreateRequest(watch.Id) });
     }
 
     /// <summary>Cancels the watch at the server. Responses that are still in flight for it are ignored.</summary>
-    public void Cancel(RemoteWatch watch)
+    public void CancelWatch(RemoteWatch watch)
     {
         if (_watches.Remove(watch.Id))
             _requests.Writer.TryWrite(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watch.Id } });
@@ -50,34 +50,34 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
         long id = response.WatchId;
         if (response.Created)
         {
-            id = _pendingCreates.Dequeue();
+            id = _pendingCreateIds.Dequeue();
             if (!response.Canceled)
                 return null;
         }
         else if (id == BroadcastWatchId && !response.Canceled)
         {
             // Progress applies only to the watches that the server had created when it sent the notification.
-            long firstPendingId = _pendingCreates.TryPeek(out long first) ? first : long.MaxValue;
-            foreach (RemoteWatch created in _watches.Values.Where(created => created.Id < firstPendingId))
-                created.Receive(response);
+            long firstPendingId = _pendingCreateIds.TryPeek(out long oldestId) ? oldestId : long.MaxValue;
+            foreach (RemoteWatch createdWatch in _watches.Values.Where(createdWatch => createdWatch.Id < firstPendingId))
+                createdWatch.Receive(response);
             return null;
         }
         if (!_watches.TryGetValue(id, out RemoteWatch? watch))
             return null;
         if (response.Canceled)
-            return (watch, !TryEnd(watch, response));
+            return (watch, !TryEndWatch(watch, response));
         watch.Receive(response);
         if (watch.IsFull)
         {
-            Cancel(watch);
+            CancelWatch(watch);
             if (!watch.Pause())
-                Create(watch);
+                CreateWatch(watch);
         }
         return null;
     }
 
     // Returns false if the watch can continue with a new token.
-    private bool TryEnd(RemoteWatch watch, WatchResponse response)
+    private bool TryEndWatch(RemoteWatch watch, WatchResponse response)
     {
         long id = watch.Id;
         _watches.Remove(id);

@@ -9,7 +9,7 @@ namespace RaftKv.Client.Watching;
 /// One watch. It tracks the next revision that its consumer needs, so it can resume on any stream. The hub's lock guards everything except the
 /// consumer's queue.
 /// </summary>
-internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long next, int bufferBytes)
+internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long startRevision, int bufferBytes)
 {
     private readonly EtcdKeyRange _wireRange = EtcdKeyRange.Of(range);
     private readonly List<WatchEvent> _pendingEvents = [];
@@ -22,7 +22,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
     private int _isPaused;
 
     /// <summary>The first revision that has not been queued for the consumer.</summary>
-    public long NextRevision { get; private set; } = next;
+    public long NextRevision { get; private set; } = startRevision;
 
     /// <summary>The watch's ID on the current stream, or 0 if no server has the watch.</summary>
     public long Id { get; set; }
@@ -74,7 +74,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
                 _pendingEvents.Add(ResultMapper.ToWatchEvent(change));
         }
         if (_pendingEvents.Count > 0)
-            DeliverCompleteRevisions(isLastComplete: !response.Fragment);
+            DeliverCompleteRevisions(isLastRevisionComplete: !response.Fragment);
     }
 
     /// <summary>Ends the watch. The consumer first receives the batches that are already queued.</summary>
@@ -99,10 +99,10 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (_readyBatches.Reader.TryRead(out (WatchBatch Batch, long Bytes) next))
+            if (_readyBatches.Reader.TryRead(out (WatchBatch Batch, long Bytes) readyBatch))
             {
-                Interlocked.Add(ref _readyBytes, -next.Bytes);
-                return next.Batch;
+                Interlocked.Add(ref _readyBytes, -readyBatch.Bytes);
+                return readyBatch.Batch;
             }
             if (TryResume())
                 resume(this);
@@ -111,21 +111,21 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
     }
 
     // Delivers only complete revisions. The last revision of a fragment may continue in the next response.
-    private void DeliverCompleteRevisions(bool isLastComplete)
+    private void DeliverCompleteRevisions(bool isLastRevisionComplete)
     {
-        int from = 0;
+        int startIndex = 0;
         long bytes = 0;
         for (int index = 0; index < _pendingEvents.Count; index++)
         {
             bytes += Size(_pendingEvents[index]);
             bool isLast = index + 1 == _pendingEvents.Count;
-            bool isComplete = isLast ? isLastComplete : _pendingEvents[index + 1].Revision != _pendingEvents[index].Revision;
-            if (!isComplete || (!isLast && bytes < options.BatchBytesMax))
+            bool isRevisionComplete = isLast ? isLastRevisionComplete : _pendingEvents[index + 1].Revision != _pendingEvents[index].Revision;
+            if (!isRevisionComplete || (!isLast && bytes < options.BatchBytesMax))
                 continue;
-            Deliver(_pendingEvents.GetRange(from, index + 1 - from), _pendingEvents[index].Revision, bytes);
-            (from, bytes) = (index + 1, 0);
+            Deliver(_pendingEvents.GetRange(startIndex, index + 1 - startIndex), _pendingEvents[index].Revision, bytes);
+            (startIndex, bytes) = (index + 1, 0);
         }
-        _pendingEvents.RemoveRange(0, from);
+        _pendingEvents.RemoveRange(0, startIndex);
     }
 
     private void Deliver(List<WatchEvent> events, long revision, long bytes)

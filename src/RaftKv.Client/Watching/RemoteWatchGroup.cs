@@ -14,7 +14,7 @@ namespace RaftKv.Client.Watching;
 /// the hub's lock.
 /// </summary>
 /// <param name="hubLock">The hub's lock.</param>
-/// <param name="connections">The endpoints.</param>
+/// <param name="balancer">The endpoints.</param>
 /// <param name="authenticator">The client's credentials.</param>
 /// <param name="metrics">The client's metrics.</param>
 /// <param name="log">The logger for resumed streams.</param>
@@ -22,11 +22,11 @@ namespace RaftKv.Client.Watching;
 /// <param name="closing">Canceled when the client is closed.</param>
 [SuppressMessage("Design", "CA1001", Justification = "A source of tokens without a timer holds nothing.")]
 internal sealed class RemoteWatchGroup(
-    Lock hubLock, EndpointBalancer connections, ClientAuthenticator authenticator, ClientMetrics metrics, ILogger log, Action<RemoteWatch> reassign,
+    Lock hubLock, EndpointBalancer balancer, ClientAuthenticator authenticator, ClientMetrics metrics, ILogger log, Action<RemoteWatch> reassign,
     CancellationToken closing)
 {
     private readonly HashSet<RemoteWatch> _watches = [];
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private TaskCompletionSource _watchAdded = NewSignal();
     private ClientWatchStream? _stream;
     private Task? _runTask;
@@ -39,7 +39,7 @@ internal sealed class RemoteWatchGroup(
     public void Add(RemoteWatch watch)
     {
         _watches.Add(watch);
-        _stream?.Create(watch);
+        _stream?.CreateWatch(watch);
         _watchAdded.TrySetResult();
         _runTask ??= Task.Run(RunAsync);
     }
@@ -47,7 +47,7 @@ internal sealed class RemoteWatchGroup(
     public void Remove(RemoteWatch watch)
     {
         _watches.Remove(watch);
-        _stream?.Cancel(watch);
+        _stream?.CancelWatch(watch);
         EndIfDone();
     }
 
@@ -55,14 +55,14 @@ internal sealed class RemoteWatchGroup(
     public void Resume(RemoteWatch watch)
     {
         if (watch.Id == 0 && _watches.Contains(watch))
-            _stream?.Create(watch);
+            _stream?.CreateWatch(watch);
     }
 
     /// <summary>Ends the group's watches and its stream.</summary>
     public Task CloseAsync(Exception reason)
     {
         IsDraining = true;
-        EndAll(reason);
+        EndAllWatches(reason);
         return _runTask ?? Task.CompletedTask;
     }
 
@@ -73,35 +73,35 @@ internal sealed class RemoteWatchGroup(
         if (!IsDraining || _watches.Count > 0)
             return;
         // CancelAsync runs the callbacks on another thread, outside the lock.
-        _ = _stop.CancelAsync();
+        _ = _stopSource.CancelAsync();
         _watchAdded.TrySetResult();
     }
 
     private async Task RunAsync()
     {
         TraceSuppressor.Suppress();
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(closing, _stop.Token);
-        CancellationToken stopping = linked.Token;
-        for (int failures = 0; !stopping.IsCancellationRequested;)
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(closing, _stopSource.Token);
+        CancellationToken stopping = linkedSource.Token;
+        for (int failureCount = 0; !stopping.IsCancellationRequested;)
         {
             await WaitForWatchAsync().ConfigureAwait(false);
-            if (_stop.IsCancellationRequested)
+            if (_stopSource.IsCancellationRequested)
                 return;
-            EndpointConnection connection = connections.Next();
+            EndpointConnection connection = balancer.NextConnection();
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
             try
             {
-                await connection.EnsureConnectedAsync(connections.ProbeTimeout, stopping).ConfigureAwait(false);
+                await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopping).ConfigureAwait(false);
                 await RunStreamAsync(connection, headers, () =>
                 {
-                    if (failures > 0)
+                    if (failureCount > 0)
                         ClientLog.WatchesGoOn(log, connection.Address, Count());
-                    failures = 0;
+                    failureCount = 0;
                 }, stopping).ConfigureAwait(false);
             }
             catch (RpcException error) when (!stopping.IsCancellationRequested)
             {
-                await RecoverAsync(connection, headers, error, failures, stopping).ConfigureAwait(false);
+                await RecoverAsync(connection, headers, error, failureCount, stopping).ConfigureAwait(false);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested && e is IOException or HttpRequestException)
             {
@@ -111,15 +111,15 @@ internal sealed class RemoteWatchGroup(
             {
                 // After an unexpected error, fail the watches instead of leaving them waiting forever.
                 lock (hubLock)
-                    EndAll(e);
+                    EndAllWatches(e);
             }
             catch (Exception e) when (e is RpcException or OperationCanceledException or ObjectDisposedException)
             {
                 return;
             }
-            failures++;
-            TimeSpan pause = connections.RetryDelay(failures);
-            await Task.Delay(pause, connections.Time, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
+            failureCount++;
+            TimeSpan retryDelay = balancer.RetryDelay(failureCount);
+            await Task.Delay(retryDelay, balancer.TimeProvider, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
         }
     }
 
@@ -158,11 +158,11 @@ internal sealed class RemoteWatchGroup(
             {
                 // A paused watch is created only when its consumer has caught up.
                 if (!watch.IsPaused)
-                    stream.Create(watch);
+                    stream.CreateWatch(watch);
             }
             _stream = stream;
         }
-        Task sending = SendAsync(stream, call.RequestStream, cancellation);
+        Task sendTask = SendAsync(stream, call.RequestStream, cancellation);
         try
         {
             while (await call.ResponseStream.MoveNext(stopping).ConfigureAwait(false))
@@ -183,7 +183,7 @@ internal sealed class RemoteWatchGroup(
             }
             stream.Close();
             call.Dispose();
-            await sending.ConfigureAwait(false);
+            await sendTask.ConfigureAwait(false);
         }
     }
 
@@ -215,7 +215,8 @@ internal sealed class RemoteWatchGroup(
 
     // Transient errors are retried indefinitely. A permanent error ends the watches with that error.
     private async Task RecoverAsync(
-        EndpointConnection connection, ClientAuthenticator.AuthHeaders rejectedHeaders, RpcException error, int failures, CancellationToken stopping)
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders rejectedHeaders, RpcException error, int failureCount,
+        CancellationToken stopping)
     {
         RetryDecision decision = RpcErrorClassifier.Classify(error);
         if (decision.Retry == Retry.WithNewToken && authenticator.HasUser)
@@ -233,14 +234,14 @@ internal sealed class RemoteWatchGroup(
         connection.StartBackoff(RetryingCallRunner.DescribeFailure(error));
         bool isFinal = decision.Outcome != WriteOutcome.Unknown
             && (decision.Retry is Retry.Never or Retry.WithNewToken
-                || (decision.Retry == Retry.OnAnotherMember && failures + 1 >= connections.Count));
+                || (decision.Retry == Retry.OnAnotherMember && failureCount + 1 >= balancer.Count));
         if (!isFinal)
             return;
         lock (hubLock)
-            EndAll(RetryingCallRunner.CreateException(connection, error, decision, mayHaveHappened: false));
+            EndAllWatches(RetryingCallRunner.CreateException(connection, error, decision, mayHaveHappened: false));
     }
 
-    private void EndAll(Exception reason)
+    private void EndAllWatches(Exception reason)
     {
         foreach (RemoteWatch watch in _watches)
             watch.End(reason);

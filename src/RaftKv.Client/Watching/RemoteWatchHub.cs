@@ -14,27 +14,27 @@ namespace RaftKv.Client.Watching;
 /// a new group. Moving an idle watch would resume it from its last event, which may be compacted by then.
 /// </remarks>
 internal sealed class RemoteWatchHub(
-    EndpointBalancer connections, ClientAuthenticator authenticator, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
+    EndpointBalancer balancer, ClientAuthenticator authenticator, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
 {
     // Also guards the groups and their watches.
     private readonly Lock _lock = new();
     private readonly Dictionary<RemoteWatch, RemoteWatchGroup> _groupByWatch = [];
     private readonly List<RemoteWatchGroup> _groups = [];
-    private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _closedSignal = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Delivers the changes of a range.</summary>
     /// <param name="range">The keys.</param>
     /// <param name="options">The watch's options.</param>
-    /// <param name="startRevision">The first revision.</param>
+    /// <param name="startRevisionTask">The first revision.</param>
     /// <param name="cancellationToken">Ends the watch with <see cref="OperationCanceledException"/>.</param>
     public async IAsyncEnumerable<WatchBatch> WatchAsync(
-        KeyRange range, WatchOptions options, Task<long> startRevision, [EnumeratorCancellation] CancellationToken cancellationToken)
+        KeyRange range, WatchOptions options, Task<long> startRevisionTask, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        long next = await startRevision.WaitAsync(cancellationToken).ConfigureAwait(false);
+        long firstRevision = await startRevisionTask.WaitAsync(cancellationToken).ConfigureAwait(false);
         // Servers reject an empty range. Nothing can change in it, so wait until the client closes. Joining then fails.
         if (EtcdKeyRange.IsEmpty(range))
-            await _closed.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        RemoteWatch watch = new(range, options, next, bufferBytes);
+            await _closedSignal.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        RemoteWatch watch = new(range, options, firstRevision, bufferBytes);
         AddToGroup(watch);
         metrics.AddActiveWatches(1);
         try
@@ -52,14 +52,14 @@ internal sealed class RemoteWatchHub(
     /// <summary>Ends all watches.</summary>
     public async Task CloseAsync()
     {
-        Task running;
+        Task closeGroupsTask;
         lock (_lock)
         {
-            _closed.TrySetResult();
-            running = Task.WhenAll([.. _groups.Select(group => group.CloseAsync(ClosedError()))]);
+            _closedSignal.TrySetResult();
+            closeGroupsTask = Task.WhenAll([.. _groups.Select(group => group.CloseAsync(ClosedError()))]);
         }
         // Ignore the streams' failures, because the watches have already ended.
-        await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await closeGroupsTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private static ObjectDisposedException ClosedError() => new(nameof(RaftKvClient));
@@ -68,12 +68,12 @@ internal sealed class RemoteWatchHub(
     {
         lock (_lock)
         {
-            if (_closed.Task.IsCompleted)
+            if (_closedSignal.Task.IsCompleted)
                 throw ClosedError();
             if (_groups is not [.., { IsDraining: false }])
             {
                 _groups.RemoveAll(group => group.HasEnded);
-                _groups.Add(new RemoteWatchGroup(_lock, connections, authenticator, metrics, log, reassign: AddToGroup, stopping));
+                _groups.Add(new RemoteWatchGroup(_lock, balancer, authenticator, metrics, log, reassign: AddToGroup, stopping));
             }
             (_groupByWatch[watch] = _groups[^1]).Add(watch);
         }

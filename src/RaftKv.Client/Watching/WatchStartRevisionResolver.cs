@@ -4,7 +4,7 @@ namespace RaftKv.Client.Watching;
 /// Looks up the start revision for watches that begin at the current revision. Later writes wait for the lookup, so that a watch sees every write
 /// that its client issues after it.
 /// </summary>
-internal sealed class WatchStartRevisionResolver(Func<KeyRange, Task<long>> lookUp)
+internal sealed class WatchStartRevisionResolver(Func<KeyRange, Task<long>> lookUpRevision)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<Task> _pendingLookups = [];
@@ -13,14 +13,14 @@ internal sealed class WatchStartRevisionResolver(Func<KeyRange, Task<long>> look
     /// <summary>Returns the revision after the current one.</summary>
     public Task<long> GetNextRevisionAsync(KeyRange range)
     {
-        Task<long> lookup = lookUp(range);
+        Task<long> lookupTask = lookUpRevision(range);
         lock (_lock)
         {
-            _pendingLookups.Add(lookup);
+            _pendingLookups.Add(lookupTask);
             _pendingCount = _pendingLookups.Count;
         }
-        _ = lookup.ContinueWith(OnLookupCompleted, TaskScheduler.Default);
-        return lookup;
+        _ = lookupTask.ContinueWith(OnLookupCompleted, TaskScheduler.Default);
+        return lookupTask;
     }
 
     /// <summary>Waits until all lookups that have started are complete.</summary>
@@ -32,13 +32,13 @@ internal sealed class WatchStartRevisionResolver(Func<KeyRange, Task<long>> look
             return new ValueTask(Task.WhenAll(_pendingLookups).ContinueWith(static _ => { }, TaskScheduler.Default).WaitAsync(cancellationToken));
     }
 
-    private void OnLookupCompleted(Task lookup)
+    private void OnLookupCompleted(Task lookupTask)
     {
         // Mark the exception as observed. The watch's consumer receives it.
-        _ = lookup.Exception;
+        _ = lookupTask.Exception;
         lock (_lock)
         {
-            _pendingLookups.Remove(lookup);
+            _pendingLookups.Remove(lookupTask);
             _pendingCount = _pendingLookups.Count;
         }
     }

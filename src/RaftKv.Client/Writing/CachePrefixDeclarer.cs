@@ -8,20 +8,20 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Client.Writing;
 
 /// <summary>Tells the servers which keys are cache entries, so that replaced and removed entries leave the history.</summary>
-internal sealed class CachePrefixDeclarer(RetryingCallRunner calls, TimeProvider time, ILogger log)
+internal sealed class CachePrefixDeclarer(RetryingCallRunner callRunner, TimeProvider time, ILogger log)
 {
-    private readonly CachePrefixTracker _declarations = new(time);
+    private readonly CachePrefixTracker _prefixTracker = new(time);
 
     /// <summary>Declares the put's key prefix if necessary. If the servers reject the declaration, the put is still sent.</summary>
     public async ValueTask BeforePutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
-        if (_declarations.FindUndeclared(key, value, options) is not { } prefix)
+        if (_prefixTracker.FindUndeclaredPrefix(key, value, options) is not { } prefix)
             return;
         DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
         // Send the declaration as a read: it is safe to retry, and if it fails, the caller's put was definitely not applied.
-        if (await calls.RunAsync(CallKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
-            _declarations.MarkDeclared(prefix);
-        else if (_declarations.RecordRefusal())
+        if (await callRunner.RunAsync(CallKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
+            _prefixTracker.MarkDeclared(prefix);
+        else if (_prefixTracker.RecordRefusal())
             ClientLog.CacheStaysInHistory(log, refusal);
     }
 

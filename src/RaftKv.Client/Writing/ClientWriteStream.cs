@@ -62,16 +62,16 @@ internal sealed class ClientWriteStream
     {
         TraceSuppressor.Suppress();
         Status endStatus = new(StatusCode.Unavailable, "The server closed the write stream.");
-        Task sending = Task.CompletedTask;
+        Task sendTask = Task.CompletedTask;
         try
         {
             using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = connection.WritesClient.Stream(Headers, cancellationToken: stopping);
             // Wait for the server's first message before sending, so that a rejected stream leaves no write with an unknown outcome.
             if (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
-                sending = SendAsync(call.RequestStream);
+                sendTask = SendAsync(call.RequestStream);
                 while (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
-                    Deliver(call.ResponseStream.Current);
+                    DeliverResults(call.ResponseStream.Current);
             }
         }
         catch (Exception e)
@@ -80,23 +80,23 @@ internal sealed class ClientWriteStream
             endStatus = (e as RpcException)?.Status ?? new Status(StatusCode.Unavailable, e.Message, e);
         }
         Close();
-        while (_sendQueue.Reader.TryRead(out StreamedWrite? unsent))
-            unsent.FailOnStreamEnd(endStatus);
+        while (_sendQueue.Reader.TryRead(out StreamedWrite? unsentWrite))
+            unsentWrite.FailOnStreamEnd(endStatus);
         // Ignore the sender's failure, because the reader has seen the same end of the call.
-        await sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        foreach (StreamedWrite pending in _inFlightWrites.Values)
-            pending.FailOnStreamEnd(endStatus);
+        await sendTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        foreach (StreamedWrite inFlightWrite in _inFlightWrites.Values)
+            inFlightWrite.FailOnStreamEnd(endStatus);
     }
 
     private async Task SendAsync(IClientStreamWriter<WriteBatch> requests)
     {
         WriteBatch batch = new() { TimeoutMs = _timeoutMs };
-        long lastId = 0;
+        long lastWriteId = 0;
         while (await _sendQueue.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
             // Callers whose writes completed together tend to write again together. Yield, so that they join this batch.
             await new SchedulerYield(_scheduler);
-            Fill(batch, ref lastId);
+            FillBatch(batch, ref lastWriteId);
             if (batch.Writes.Count > 0)
                 await requests.WriteAsync(batch).ConfigureAwait(false);
             batch.Writes.Clear();
@@ -104,25 +104,25 @@ internal sealed class ClientWriteStream
         await requests.CompleteAsync().ConfigureAwait(false);
     }
 
-    private void Fill(WriteBatch batch, ref long lastId)
+    private void FillBatch(WriteBatch batch, ref long lastWriteId)
     {
         lock (_lock)
         {
             // The loop adds a write before it knows that the write fits, so reserve space for one write of the maximum size.
             for (int bytesLeft = SessionWriteLimits.BatchBytesMax - WriteBytesMax - (2 * FramingBytes);
-                bytesLeft >= 0 && batch.Writes.Count < SessionWriteLimits.BatchWritesMax && _sendQueue.Reader.TryRead(out StreamedWrite? next);)
+                bytesLeft >= 0 && batch.Writes.Count < SessionWriteLimits.BatchWritesMax && _sendQueue.Reader.TryRead(out StreamedWrite? nextWrite);)
             {
-                if (!next.TryClaim())
+                if (!nextWrite.TryClaimForSending())
                     continue;
-                next.Write.Id = ++lastId;
-                _inFlightWrites.Add(lastId, next);
-                batch.Writes.Add(next.Write);
-                bytesLeft -= next.Bytes + FramingBytes;
+                nextWrite.Write.Id = ++lastWriteId;
+                _inFlightWrites.Add(lastWriteId, nextWrite);
+                batch.Writes.Add(nextWrite.Write);
+                bytesLeft -= nextWrite.Bytes + FramingBytes;
             }
         }
     }
 
-    private void Deliver(ResultBatch batch)
+    private void DeliverResults(ResultBatch batch)
     {
         lock (_lock)
         {

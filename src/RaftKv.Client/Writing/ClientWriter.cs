@@ -14,7 +14,8 @@ namespace RaftKv.Client.Writing;
 /// Sends puts, deletes and transactions. If the servers support sessions, a write takes a session slot and can be retried at any member, because the
 /// store applies it only once. Otherwise it is sent as a plain etcd call, and is never retried if it may have arrived.
 /// </summary>
-internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken stopping)
+internal sealed class ClientWriter(
+    RetryingCallRunner callRunner, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken stopping)
 {
     // Sessions are tried again after this time, because servers can be upgraded while the client runs.
     private static readonly TimeSpan SessionRetryInterval = TimeSpan.FromMinutes(1);
@@ -31,7 +32,7 @@ internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, i
     /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
     public bool AreSessionsUnsupported => _sessionRefusedAt.IsSet && Volatile.Read(ref _session) is null;
 
-    private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
+    private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } openSession ? openSession : null;
 
     private bool AreSessionsOff => _sessionRefusedAt.Elapsed(time) < SessionRetryInterval;
 
@@ -40,13 +41,13 @@ internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, i
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
         long startedAt = time.GetTimestamp();
-        write.UsesReserve = SpaceReserveScope.Current != SpaceReserveUse.None;
+        write.UsesReserve = SpaceReserveScope.CurrentUse != SpaceReserveUse.None;
         if (!AreSessionsOff)
         {
             SessionWriteRetryState state = new(this, write);
             try
             {
-                return await calls.RunAsync(
+                return await callRunner.RunAsync(
                     CallKind.RetryableWrite, state.SendAsync, endpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
             }
             catch (NoSessionException)
@@ -58,7 +59,8 @@ internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, i
                 state.ReleaseSlot();
             }
         }
-        return await calls.RunAsync(CallKind.Write, attempt => SendWithoutSessionAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
+        return await callRunner.RunAsync(
+            CallKind.Write, attempt => SendWithoutSessionAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -86,8 +88,8 @@ internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, i
         }
         try
         {
-            if (Session is { } opened)
-                return opened;
+            if (Session is { } existingSession)
+                return existingSession;
             if (AreSessionsOff)
                 throw new NoSessionException();
             OpenSessionResponse response =
@@ -144,28 +146,28 @@ internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, i
         {
             return await attempt.Endpoint.WritesClient.WriteAsync(write, attempt.Options).ConfigureAwait(false);
         }
-        StreamedWrite streamed = new(write, bytes, _scheduler);
-        if (!GetOrOpenStream(attempt.Endpoint, attempt.Options.Headers!).TrySend(streamed))
+        StreamedWrite streamedWrite = new(write, bytes, _scheduler);
+        if (!GetOrOpenStream(attempt.Endpoint, attempt.Options.Headers!).TrySend(streamedWrite))
             throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
         using CancellationTokenRegistration registration =
-            attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWrite)state!).Cancel(), streamed);
-        return await streamed.Task.ConfigureAwait(false);
+            attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWrite)state!).Cancel(), streamedWrite);
+        return await streamedWrite.Task.ConfigureAwait(false);
     }
 
     // The state of one write across its attempts.
     private sealed class SessionWriteRetryState(ClientWriter owner, SessionWrite write)
     {
         private WriteSlot _slot;
-        private bool _wasTried;
+        private bool _wasSendAttempted;
 
         public async Task<SessionResult> SendAsync(CallAttempt attempt)
         {
             while (true)
             {
                 // Clone the message, because an earlier attempt may still be serializing it.
-                if (_wasTried)
+                if (_wasSendAttempted)
                     write = write.Clone();
-                _wasTried = true;
+                _wasSendAttempted = true;
                 if (!_slot.IsTaken)
                 {
                     ClientSession session = owner.Session ?? await owner.OpenSessionAsync(attempt).ConfigureAwait(false);

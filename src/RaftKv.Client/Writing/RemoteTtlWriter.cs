@@ -32,10 +32,10 @@ internal sealed class RemoteTtlWriter(ClientWriter writer, SharedLeasePool lease
             puts,
             ids =>
             {
-                TxnRequest copy = request.Clone();
-                foreach (((_, PutRequest sent), long id) in FindPutsWithTtl(transaction, copy).Zip(ids))
-                    sent.Lease = id;
-                return writer.WriteAsync(new SessionWrite { Txn = copy }, cancellationToken);
+                TxnRequest requestCopy = request.Clone();
+                foreach (((_, PutRequest putRequest), long id) in FindPutsWithTtl(transaction, requestCopy).Zip(ids))
+                    putRequest.Lease = id;
+                return writer.WriteAsync(new SessionWrite { Txn = requestCopy }, cancellationToken);
             },
             cancellationToken);
     }

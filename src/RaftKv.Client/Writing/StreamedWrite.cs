@@ -8,9 +8,9 @@ namespace RaftKv.Client.Writing;
 /// <summary>One attempt of a write on a stream. It is either claimed for sending or failed before it is sent, never both.</summary>
 internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler scheduler) : TaskCompletionSource<SessionResult>
 {
-    private const int Waiting = 0;
-    private const int Claimed = 1;
-    private const int Dropped = 2;
+    private const int WaitingState = 0;
+    private const int ClaimedState = 1;
+    private const int DroppedState = 2;
 
     private int _state;
 
@@ -19,7 +19,7 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
     public int Bytes => bytes;
 
     /// <summary>Claims the write for sending. Returns false if it has already failed as unsent.</summary>
-    public bool TryClaim() => Interlocked.CompareExchange(ref _state, Claimed, Waiting) == Waiting;
+    public bool TryClaimForSending() => Interlocked.CompareExchange(ref _state, ClaimedState, WaitingState) == WaitingState;
 
     /// <summary>Completes the attempt with the server's result.</summary>
     public void Complete(SessionResult result)
@@ -51,5 +51,5 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
             TrySetException(error);
     }
 
-    private bool TryDrop() => Interlocked.CompareExchange(ref _state, Dropped, Waiting) != Claimed;
+    private bool TryDrop() => Interlocked.CompareExchange(ref _state, DroppedState, WaitingState) != ClaimedState;
 }

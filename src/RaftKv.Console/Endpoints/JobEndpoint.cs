@@ -13,8 +13,8 @@ internal sealed class JobEndpoint(JobAdministrator jobs, ConsoleRequestGuard gua
 
     private async Task ListAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        JobList list = await jobs.ListAsync(pair => !hidden.Contains(pair.Key), context.RequestAborted).ConfigureAwait(false);
+        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        JobList list = await jobs.ListAsync(pair => !hiddenKeys.Contains(pair.Key), context.RequestAborted).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, list, WorkJson.Default.JobList).ConfigureAwait(false);
     }
 }

@@ -9,8 +9,8 @@ namespace RaftKv.WebConsole.Endpoints;
 internal static class JobQueueAccessPolicy
 {
     /// <summary>Whether lists and findings may name a job or queue.</summary>
-    public static bool IsVisible(string kind, string name, ConfidentialKeys hidden) =>
-        !IsHidden(kind, name, hidden) && (kind == CheckNames.Job || !hidden.Contains(KeyRange.Bytes(QueueKeys.QueueListPrefix + name)));
+    public static bool IsVisible(string kind, string name, ConfidentialKeys hiddenKeys) =>
+        !IsHidden(kind, name, hiddenKeys) && (kind == CheckNames.Job || !hiddenKeys.Contains(KeyRange.ToUtf8(QueueKeys.QueueListPrefix + name)));
 
     /// <summary>Refuses a request about a job or queue that is hidden from its user. Returns the name.</summary>
     public static async Task<string> RequireAccessAsync(ConsoleRequestGuard guard, HttpContext context, string kind, string? name)
@@ -22,6 +22,6 @@ internal static class JobQueueAccessPolicy
             : name;
     }
 
-    private static bool IsHidden(string kind, string name, ConfidentialKeys hidden) =>
-        hidden.Overlaps(KeyRange.Prefix($"{(kind == CheckNames.Job ? JobKeys.RootPrefix : "")}{name}/"));
+    private static bool IsHidden(string kind, string name, ConfidentialKeys hiddenKeys) =>
+        hiddenKeys.Overlaps(KeyRange.Prefix($"{(kind == CheckNames.Job ? JobKeys.RootPrefix : "")}{name}/"));
 }

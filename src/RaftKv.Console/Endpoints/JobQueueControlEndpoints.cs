@@ -9,7 +9,7 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Changes jobs, queues and items. Each route has the name under which the tool's request appears in the audit trail.</summary>
-internal sealed class JobQueueControlEndpoints(JobAndQueueOperations work, ConsoleRequestGuard guard)
+internal sealed class JobQueueControlEndpoints(JobAndQueueOperations operations, ConsoleRequestGuard guard)
 {
     public void Map(RouteGroupBuilder console)
     {
@@ -19,12 +19,12 @@ internal sealed class JobQueueControlEndpoints(JobAndQueueOperations work, Conso
 
     private async Task ChangeAsync(HttpContext context, string operation)
     {
-        JobQueueActionRequest parameters = await ConsoleRequestGuard.ReadBodyAsync(
+        JobQueueActionRequest actionRequest = await ConsoleRequestGuard.ReadBodyAsync(
             context, ConsoleJsonContext.Default.JobQueueActionRequest).ConfigureAwait(false);
         string kind = operation.StartsWith(CheckNames.Job, StringComparison.Ordinal) ? CheckNames.Job : CheckNames.Queue;
-        string name = await JobQueueAccessPolicy.RequireAccessAsync(guard, context, kind, parameters.Name).ConfigureAwait(false);
-        OperatorRequest request = new(operation) { Name = name, Id = parameters.Id, FencingToken = parameters.FencingToken };
-        WorkChange change = await work.ChangeAsync(request, context.RequestAborted).ConfigureAwait(false);
+        string name = await JobQueueAccessPolicy.RequireAccessAsync(guard, context, kind, actionRequest.Name).ConfigureAwait(false);
+        OperatorRequest request = new(operation) { Name = name, Id = actionRequest.Id, FencingToken = actionRequest.FencingToken };
+        WorkChange change = await operations.ChangeAsync(request, context.RequestAborted).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, change, WorkJson.Default.WorkChange).ConfigureAwait(false);
     }
 }

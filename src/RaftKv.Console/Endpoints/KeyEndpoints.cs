@@ -29,7 +29,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
         console.MapGet("api/folder", guard.WrapRead(ListFolderAsync));
         console.MapGet("api/key", guard.WrapAuditedRead(GetAsync));
         console.MapGet("api/history", guard.WrapAuditedRead(GetHistoryAsync));
-        console.MapPost("api/key", guard.WrapWrite(ChangeAsync));
+        console.MapPost("api/key", guard.WrapWrite(EditKeyAsync));
     }
 
     /// <summary>Reads bytes from the query string: UTF-8 text from <c>name</c>, or base64url from <c>nameId</c>.</summary>
@@ -43,43 +43,48 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
     {
         KeyRange range = KeyRange.Prefix(ReadQueryBytes(context.Request, "prefix"));
         byte[] searchText = ReadQueryBytes(context.Request, "find");
-        byte[] after = ReadQueryBytes(context.Request, "after");
-        if (after.Length > 0)
+        byte[] afterKey = ReadQueryBytes(context.Request, "after");
+        if (afterKey.Length > 0)
         {
-            byte[] start = [.. after, 0];
-            range = range.End is { } end ? KeyRange.Between(start, end) : KeyRange.From(start);
+            byte[] startKey = [.. afterKey, 0];
+            range = range.End is { } end ? KeyRange.Between(startKey, end) : KeyRange.From(startKey);
         }
 
         RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = searchText.Length == 0 ? KeysPerPage + 1 : SearchPageSize };
-        List<KeyResponse> found = [];
-        ReadOnlyMemory<byte> last = default;
+        List<KeyResponse> matchingKeys = [];
+        ReadOnlyMemory<byte> lastKey = default;
         bool hasMore = false;
         int scannedKeyCount = 0;
         // Even the names of confidential keys are hidden, because cache keys often contain tokens.
-        IAsyncEnumerable<KeyValue> visible = (await guard.GetHiddenKeysAsync(context).ConfigureAwait(false)).VisibleSubranges(range)
+        IAsyncEnumerable<KeyValue> visiblePairs = (await guard.GetHiddenKeysAsync(context).ConfigureAwait(false)).VisibleSubranges(range)
             .ToAsyncEnumerable()
             .SelectMany(part => store.EnumerateAsync(part, options, context.RequestAborted));
-        await foreach (KeyValue pair in visible.ConfigureAwait(false))
+        await foreach (KeyValue pair in visiblePairs.ConfigureAwait(false))
         {
-            hasMore = found.Count == KeysPerPage || scannedKeyCount == SearchedKeysMax;
+            hasMore = matchingKeys.Count == KeysPerPage || scannedKeyCount == SearchedKeysMax;
             if (hasMore)
                 break;
             scannedKeyCount++;
-            last = pair.Key;
+            lastKey = pair.Key;
             // Values are read one by one, as they may be large.
             if (pair.Key.Span.IndexOf(searchText) >= 0
                 && await store.GetAsync(pair.Key, new ReadOptions { Serializable = true }, context.RequestAborted)
-                    .ConfigureAwait(false) is { } withValue)
-                found.Add(KeyResponse.Of(withValue, PreviewBytes));
+                    .ConfigureAwait(false) is { } pairWithValue)
+                matchingKeys.Add(KeyResponse.Of(pairWithValue, PreviewBytes));
         }
-        KeyPageResponse response = new() { Items = found, Next = hasMore ? Base64Url.EncodeToString(last.Span) : null, Searched = scannedKeyCount };
+        KeyPageResponse response = new()
+        {
+            Items = matchingKeys,
+            Next = hasMore ? Base64Url.EncodeToString(lastKey.Span) : null,
+            Searched = scannedKeyCount,
+        };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.KeyPageResponse).ConfigureAwait(false);
     }
 
     private async Task ListFolderAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        KeyPageResponse response = await new KeyFolderLister(store, hidden, context.RequestAborted)
+        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        KeyPageResponse response = await new KeyFolderLister(store, hiddenKeys, context.RequestAborted)
             .ReadAsync(
                 ReadQueryBytes(context.Request, "prefix"), ReadQueryBytes(context.Request, "after"), KeysPerPage, PreviewBytes).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.KeyPageResponse).ConfigureAwait(false);
@@ -100,18 +105,18 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
     {
         byte[] key = ReadQueryBytes(context.Request, "key");
         await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
-        if (!long.TryParse(context.Request.Query["before"], CultureInfo.InvariantCulture, out long before))
-            before = store.Status.Revision + 1;
+        if (!long.TryParse(context.Request.Query["before"], CultureInfo.InvariantCulture, out long beforeRevision))
+            beforeRevision = store.Status.Revision + 1;
         List<KeyResponse> versions = [];
         bool isCompacted = false;
         try
         {
-            while (versions.Count < VersionsPerPage && before > 1
-                && await store.GetAsync(key, new ReadOptions { Serializable = true, Revision = before - 1 }, context.RequestAborted)
+            while (versions.Count < VersionsPerPage && beforeRevision > 1
+                && await store.GetAsync(key, new ReadOptions { Serializable = true, Revision = beforeRevision - 1 }, context.RequestAborted)
                     .ConfigureAwait(false) is { } pair)
             {
                 versions.Add(KeyResponse.Of(pair, PreviewBytes));
-                before = pair.Version == 1 ? 0 : pair.ModRevision;
+                beforeRevision = pair.Version == 1 ? 0 : pair.ModRevision;
             }
         }
         catch (CompactedException)
@@ -121,13 +126,13 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
         HistoryResponse response = new()
         {
             Items = versions,
-            Before = versions.Count == VersionsPerPage && before > 1 ? before : null,
+            Before = versions.Count == VersionsPerPage && beforeRevision > 1 ? beforeRevision : null,
             IsCompacted = isCompacted,
         };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.HistoryResponse).ConfigureAwait(false);
     }
 
-    private async Task ChangeAsync(HttpContext context)
+    private async Task EditKeyAsync(HttpContext context)
     {
         KeyEditRequest change = await ConsoleRequestGuard.ReadBodyAsync(context, ConsoleJsonContext.Default.KeyEditRequest).ConfigureAwait(false);
         byte[] key = Base64Url.DecodeFromChars(change.Key);

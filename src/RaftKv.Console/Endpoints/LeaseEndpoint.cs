@@ -15,7 +15,7 @@ namespace RaftKv.WebConsole.Endpoints;
 internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard guard)
 {
     private const int LeasesMax = 200;
-    private const int KeysMax = 20;
+    private const int KeysPerLeaseMax = 20;
     private const int PreviewBytes = 160;
 
     private static readonly byte[] SharedLockValue = "shared"u8.ToArray();
@@ -26,7 +26,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
     private async Task ListAsync(HttpContext context)
     {
         IReadOnlyList<long> ids = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
-        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         ILookup<long, LeaseOwnerDto> owners = await FindLeaseOwnersAsync(context.RequestAborted).ConfigureAwait(false);
         List<LeaseDto> leases = [];
         List<KeyValue> lockKeys = [];
@@ -34,7 +34,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         {
             if (await store.Leases.GetAsync(id, withKeys: true, context.RequestAborted).ConfigureAwait(false) is not { } lease)
                 continue;
-            ReadOnlyMemory<byte>[] visibleKeys = [.. lease.Keys.Where(key => !hidden.Contains(key))];
+            ReadOnlyMemory<byte>[] visibleKeys = [.. lease.Keys.Where(key => !hiddenKeys.Contains(key))];
             leases.Add(Describe(lease, visibleKeys, owners[id].FirstOrDefault()));
             foreach (ReadOnlyMemory<byte> key in visibleKeys.Where(key => LockNameLength(key.Span, id) > 0))
             {
@@ -56,14 +56,14 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
             pair => new LeaseOwnerDto(store.Diagnostics.LabelOf(new NodeId(pair.member.Id)), pair.member.Host, pair.member.Process));
     }
 
-    private static LeaseDto Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] visibleKeys, LeaseOwnerDto? instance) => new()
+    private static LeaseDto Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] visibleKeys, LeaseOwnerDto? leaseOwner) => new()
     {
-        Instance = instance,
+        Instance = leaseOwner,
         Id = LeaseDto.FormatId(lease.Id),
         Seconds = lease.TimeToLive.TotalSeconds,
         SecondsLeft = lease.Remaining.TotalSeconds,
         KeyCount = lease.Keys.Count,
-        Keys = [.. visibleKeys.Take(KeysMax).Select(static key => BytesPreviewDto.OfKey(key.Span))],
+        Keys = [.. visibleKeys.Take(KeysPerLeaseMax).Select(static key => BytesPreviewDto.OfKey(key.Span))],
     };
 
     // A job's replicas, and a queue's idle consumers of release 0.3, have keys like those of a lock. The pages for jobs and queues show them.
@@ -78,9 +78,9 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
     }
 
     // Returns the length of the name in a key of the form name/lease, or 0 for any other key.
-    private static int LockNameLength(ReadOnlySpan<byte> key, long lease)
+    private static int LockNameLength(ReadOnlySpan<byte> key, long leaseId)
     {
-        byte[] suffix = Encoding.UTF8.GetBytes($"/{LeaseDto.FormatId(lease)}");
+        byte[] suffix = Encoding.UTF8.GetBytes($"/{LeaseDto.FormatId(leaseId)}");
         return key.EndsWith(suffix) ? key.Length - suffix.Length : 0;
     }
 
@@ -98,12 +98,12 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
     // The first contender is a holder. If it holds a shared lock, the shared contenders that directly follow it are holders too.
     private static List<LockContenderDto> BuildContenders(List<KeyValue> waitQueue, ILookup<long, LeaseOwnerDto> owners)
     {
-        int sharedHolders = waitQueue.TakeWhile(static lockKey => lockKey.Value.Span.SequenceEqual(SharedLockValue)).Count();
+        int sharedHolderCount = waitQueue.TakeWhile(static lockKey => lockKey.Value.Span.SequenceEqual(SharedLockValue)).Count();
         return
         [
             .. waitQueue.Select((lockKey, index) => new LockContenderDto(
                 BytesPreviewDto.OfKey(lockKey.Key.Span), BytesPreviewDto.OfValue(lockKey.Value.Span, PreviewBytes), LeaseDto.FormatId(lockKey.Lease),
-                lockKey.CreateRevision, index < Math.Max(1, sharedHolders), owners[lockKey.Lease].FirstOrDefault())),
+                lockKey.CreateRevision, index < Math.Max(1, sharedHolderCount), owners[lockKey.Lease].FirstOrDefault())),
         ];
     }
 }

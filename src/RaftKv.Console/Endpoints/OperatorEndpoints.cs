@@ -32,11 +32,11 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
 
     private async Task RemoveMemberAsync(HttpContext context)
     {
-        AdminActionRequest parameters = await ConsoleRequestGuard.ReadBodyAsync(
+        AdminActionRequest actionRequest = await ConsoleRequestGuard.ReadBodyAsync(
             context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false);
-        NodeId member = MemberOf(parameters);
+        NodeId member = MemberOf(actionRequest);
         string name = store.Diagnostics.LabelOf(member);
-        MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = parameters.Force };
+        MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = actionRequest.Force };
         try
         {
             await store.Operations.ChangeMembersAsync(removal, context.RequestAborted).ConfigureAwait(false);
@@ -53,10 +53,10 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
 
     private async Task CompactAsync(HttpContext context)
     {
-        AdminActionRequest parameters = await ConsoleRequestGuard.ReadBodyAsync(
+        AdminActionRequest actionRequest = await ConsoleRequestGuard.ReadBodyAsync(
             context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false);
-        await store.CompactAsync(parameters.Revision, context.RequestAborted).ConfigureAwait(false);
-        await SendSuccessAsync(context, $"History is kept from revision {parameters.Revision} on.").ConfigureAwait(false);
+        await store.CompactAsync(actionRequest.Revision, context.RequestAborted).ConfigureAwait(false);
+        await SendSuccessAsync(context, $"History is kept from revision {actionRequest.Revision} on.").ConfigureAwait(false);
     }
 
     private async Task BackUpAsync(HttpContext context)
@@ -82,9 +82,9 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
         }
     }
 
-    private NodeId MemberOf(AdminActionRequest parameters)
+    private NodeId MemberOf(AdminActionRequest actionRequest)
     {
-        NodeId member = new(parameters.Member);
+        NodeId member = new(actionRequest.Member);
         return store.Members.List().Any(known => known.NodeId == member)
             ? member
             : throw new BadHttpRequestException($"The cluster has no member {member}.");

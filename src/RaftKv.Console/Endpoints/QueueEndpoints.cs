@@ -10,7 +10,7 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Shows queues and their items, and requeues or deletes a dead letter.</summary>
-internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations work, ConsoleRequestGuard guard)
+internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations operations, ConsoleRequestGuard guard)
 {
     private const int QueuesMax = 100;
     private const int DeadLettersMax = 50;
@@ -34,9 +34,9 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations 
 
     private async Task ListAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        QueueList list = await work.ListQueuesAsync(
-            QueuesMax, name => JobQueueAccessPolicy.IsVisible(CheckNames.Queue, name, hidden), context.RequestAborted)
+        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        QueueList list = await operations.ListQueuesAsync(
+            QueuesMax, name => JobQueueAccessPolicy.IsVisible(CheckNames.Queue, name, hiddenKeys), context.RequestAborted)
             .ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, list, WorkJson.Default.QueueList).ConfigureAwait(false);
     }
@@ -45,9 +45,9 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations 
     {
         string name = await RequireAccessAsync(context, context.Request.Query["name"]).ConfigureAwait(false);
         OperatorRequest request = new(JobAndQueueOperations.QueueItems) { Name = name, State = "dead", Limit = DeadLettersMax };
-        QueueItemListing dead = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
+        QueueItemListing deadLetters = await operations.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueSummary queue = await QueueSummary.ReadAsync(store, name, context.RequestAborted).ConfigureAwait(false);
-        QueueResponse response = new(queue) { Letters = [.. dead.Items.Select(Describe)] };
+        QueueResponse response = new(queue) { Letters = [.. deadLetters.Items.Select(Describe)] };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueResponse).ConfigureAwait(false);
     }
 
@@ -62,7 +62,7 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations 
             After = query["after"],
             Limit = ItemsPerPage,
         };
-        QueueItemListing page = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
+        QueueItemListing page = await operations.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueItemsResponse response = new([.. page.Items.Select(Describe)], page.Next);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueItemsResponse).ConfigureAwait(false);
     }

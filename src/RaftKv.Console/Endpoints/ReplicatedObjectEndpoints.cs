@@ -40,11 +40,11 @@ internal sealed class ReplicatedObjectEndpoints(KeyValueStore store, ConsoleRequ
         string? Mask(string? text) => mayRead || text is null ? text : RedactedText;
         ObjectReplicaDto[] replicas =
         [
-            .. ReplicatedObjectChecks.Replicas(facts).Select(replica =>
+            .. ReplicatedObjectChecks.ListObjectReplicas(facts).Select(replica =>
                 new ObjectReplicaDto(
                     replica.Member, replica.Facts with { Warning = Mask(replica.Facts.Warning), Fault = Mask(replica.Facts.Fault) })),
         ];
-        ObjectsResponse response = new(replicas, ReplicatedObjectChecks.CountUnlisted(facts), mayRead);
+        ObjectsResponse response = new(replicas, ReplicatedObjectChecks.CountUnlistedObjects(facts), mayRead);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.ObjectsResponse).ConfigureAwait(false);
     }
 

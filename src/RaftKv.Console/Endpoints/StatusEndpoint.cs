@@ -21,12 +21,12 @@ internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor
         bool mayWrite = await guard.MayWriteAsync(context).ConfigureAwait(false);
         if (!await ReplicatedObjectEndpoints.MayReadAsync(guard, context).ConfigureAwait(false))
             diagnosis = diagnosis with { Findings = ReplicatedObjectEndpoints.Redact(diagnosis) };
-        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         diagnosis = diagnosis with
         {
             Findings =
                 [.. diagnosis.Findings.Where(
-                    finding => finding.Subject is null || JobQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, hidden))],
+                    finding => finding.Subject is null || JobQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, hiddenKeys))],
         };
         await ConsoleRequestGuard.SendJsonAsync(
             context, Describe(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);
@@ -49,11 +49,11 @@ internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor
                 ?? (status.Health is { IsDegraded: true } health ? health.Activity : status.Fault is null ? status.NotReadyReason : null),
             MayWrite = mayWrite,
             Members = [.. store.Members.List().Select(member => Describe(MemberEntry.Of(member), status, diagnosis.Facts))],
-            Alarms = [.. store.Alarms.Current.Select(monitor.Events.Describe)],
+            Alarms = [.. store.Alarms.Current.Select(monitor.EventRecorder.Describe)],
             Findings = diagnosis.Findings,
             Backup = diagnosis.Facts.FindBackup(),
-            Samples = monitor.Charts.List(),
-            Events = monitor.Events.List(),
+            Samples = monitor.ChartRecorder.ListSamples(),
+            Events = monitor.EventRecorder.ListEvents(),
         };
     }
 

@@ -22,23 +22,23 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
     private static readonly byte[] EventPrefix = "data: "u8.ToArray();
     private static readonly byte[] EventSuffix = "\n\n"u8.ToArray();
 
-    private readonly WatchResumptionTracker _resumptions = new(time);
+    private readonly WatchResumptionTracker _resumptionTracker = new(time);
 
     public void Map(RouteGroupBuilder console) => console.MapGet("api/watch", guard.WrapRead(StreamChangesAsync));
 
     private async Task StreamChangesAsync(HttpContext context)
     {
-        using CancellationTokenSource expiry = new(StreamLifetime, time);
+        using CancellationTokenSource expirySource = new(StreamLifetime, time);
         // End the stream at shutdown, so that an open page does not delay it.
         using CancellationTokenSource abortSource = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
-        using CancellationTokenSource abortOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(abortSource.Token, expiry.Token);
-        bool resumes = long.TryParse(
+        using CancellationTokenSource abortOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(abortSource.Token, expirySource.Token);
+        bool isResuming = long.TryParse(
             context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long sentRevision);
-        bool isAlreadyAudited = resumes && _resumptions.TryConsumeResumption(context, sentRevision);
-        if (!resumes || sentRevision < store.Status.CompactedRevision || sentRevision is 0 or long.MaxValue)
+        bool isAlreadyAudited = isResuming && _resumptionTracker.TryConsumeResumption(context, sentRevision);
+        if (!isResuming || sentRevision < store.Status.CompactedRevision || sentRevision is 0 or long.MaxValue)
             sentRevision = store.Status.Revision;
         KeyRange range = KeyRange.Prefix(KeyEndpoints.ReadQueryBytes(context.Request, "prefix"));
-        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         // The revision is 0 until the store has opened.
         WatchOptions options = new() { FromRevision = sentRevision == 0 ? 0 : sentRevision + 1, BatchBytesMax = BatchBytes };
         IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, abortOrExpiry.Token);
@@ -48,14 +48,14 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         try
         {
             // Clear the ID. Otherwise the browser would send it again after a broken connection, and get changes twice.
-            if (resumes)
+            if (isResuming)
                 await context.Response.WriteAsync("id:\n\n", abortSource.Token).ConfigureAwait(false);
             await context.Response.Body.FlushAsync(abortSource.Token).ConfigureAwait(false);
             await foreach (WatchBatch batch in changes.ConfigureAwait(false))
             {
-                expiry.Token.ThrowIfCancellationRequested();
-                sentRevision = batch.Events is [.., var last] ? last.Revision : sentRevision;
-                ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hidden.Contains(change.Key)).Select(Describe)] };
+                expirySource.Token.ThrowIfCancellationRequested();
+                sentRevision = batch.Events is [.., var lastEvent] ? lastEvent.Revision : sentRevision;
+                ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hiddenKeys.Contains(change.Key)).Select(Describe)] };
                 if (response.Items.Count == 0)
                     continue;
                 await context.Response.Body.WriteAsync(EventPrefix, abortSource.Token).ConfigureAwait(false);
@@ -69,9 +69,9 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         {
             // The page was closed, or the application is stopping.
         }
-        catch (OperationCanceledException) when (expiry.IsCancellationRequested)
+        catch (OperationCanceledException) when (expirySource.IsCancellationRequested)
         {
-            _resumptions.ExpectResumption(context, sentRevision);
+            _resumptionTracker.ExpectResumption(context, sentRevision);
             await context.Response.WriteAsync(
                 FormattableString.Invariant($"retry: 250\nid: {sentRevision}\n\n"), abortSource.Token).ConfigureAwait(false);
         }

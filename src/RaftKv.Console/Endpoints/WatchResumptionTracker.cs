@@ -24,10 +24,10 @@ internal sealed class WatchResumptionTracker(TimeProvider time)
     /// <summary>Whether a request continues a watch of the same user, address and prefix. Each watch can be continued once.</summary>
     public bool TryConsumeResumption(HttpContext context, long revision)
     {
-        WatchResumeKey watch = ResumeKeyOf(context, revision);
+        WatchResumeKey resumeKey = ResumeKeyOf(context, revision);
         lock (_lock)
         {
-            int index = _expectedResumptions.FindIndex(entry => entry.Watch == watch && !IsExpired(entry.EndedAt));
+            int index = _expectedResumptions.FindIndex(entry => entry.Watch == resumeKey && !IsExpired(entry.EndedAt));
             if (index >= 0)
                 _expectedResumptions.RemoveAt(index);
             return index >= 0;

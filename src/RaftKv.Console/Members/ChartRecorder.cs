@@ -8,7 +8,7 @@ internal sealed class ChartRecorder : IDisposable
 {
     private const int SamplesMax = 150;
 
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1.5);
+    private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(1.5);
 
     private readonly KeyValueStore _store;
     private readonly TimeProvider _time;
@@ -28,22 +28,22 @@ internal sealed class ChartRecorder : IDisposable
         _listener.InstrumentPublished = Subscribe;
         _listener.SetMeasurementEventCallback<double>((_, seconds, _, state) =>
         {
-            InstrumentState source = (InstrumentState)state!;
-            if (source.Member == Volatile.Read(ref _memberId))
-                source.Histogram.Add(seconds);
+            InstrumentState instrumentState = (InstrumentState)state!;
+            if (instrumentState.MemberId == Volatile.Read(ref _memberId))
+                instrumentState.Histogram.Add(seconds);
         });
         _listener.Start();
     }
 
     /// <summary>Returns the samples, oldest first.</summary>
-    public IReadOnlyList<ChartSampleDto> List()
+    public IReadOnlyList<ChartSampleDto> ListSamples()
     {
         lock (_lock)
             return [.. _samples];
     }
 
     /// <summary>Called each second; takes a sample at every other call.</summary>
-    public void Sample()
+    public void TakeSample()
     {
         KeyValueStoreStatus status = _store.Status;
         Volatile.Write(ref _memberId, status.NodeId.Value);
@@ -53,7 +53,7 @@ internal sealed class ChartRecorder : IDisposable
         if (_lastSample is var (sampledAt, revision))
         {
             TimeSpan elapsed = _time.GetElapsedTime(sampledAt);
-            if (elapsed < Interval)
+            if (elapsed < SampleInterval)
                 return;
             Add(new ChartSampleDto(
                 _time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Round(Math.Max(0, status.Revision - revision) / elapsed.TotalSeconds, 1),
@@ -89,5 +89,5 @@ internal sealed class ChartRecorder : IDisposable
 
     private static object? TagOf(Instrument instrument, string name) => instrument.Meter.Tags?.FirstOrDefault(tag => tag.Key == name).Value;
 
-    private sealed record InstrumentState(long Member, DurationHistogram Histogram);
+    private sealed record InstrumentState(long MemberId, DurationHistogram Histogram);
 }

@@ -37,10 +37,10 @@ internal sealed class ClusterDiagnosisCache(KeyValueStore store, StuckWorkDetect
             previousFacts = _recentResults.FindLast(diagnosis => time.GetElapsedTime(diagnosis.EndedAt) >= ClusterDiagnoser.LagSampleInterval)?.Facts;
         ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false).ConfigureAwait(false));
         // Without a leader all work waits, which the finding about the quorum explains.
-        IReadOnlyList<Finding> workFindings = store.Status is { Leader: not null, Fault: null }
+        IReadOnlyList<Finding> jobAndQueueFindings = store.Status is { Leader: not null, Fault: null }
             ? await stuckWorkDetector.GetFindingsAsync().ConfigureAwait(false)
             : [];
-        ClusterDiagnosisResult result = new(facts, [.. ClusterDiagnoser.Evaluate(facts, previousFacts), .. workFindings], time.GetTimestamp());
+        ClusterDiagnosisResult result = new(facts, [.. ClusterDiagnoser.Evaluate(facts, previousFacts), .. jobAndQueueFindings], time.GetTimestamp());
         lock (_lock)
             _recentResults.Add(result);
         return result;

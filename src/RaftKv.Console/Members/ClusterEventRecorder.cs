@@ -18,7 +18,7 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
     private HashSet<string> _alarms = [];
 
     /// <summary>Returns the events, newest first.</summary>
-    public IReadOnlyList<ClusterEventDto> List()
+    public IReadOnlyList<ClusterEventDto> ListEvents()
     {
         lock (_lock)
             return [.. _events];
@@ -37,26 +37,26 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
         HashSet<NodeId> members = [.. store.Members.List().Select(static member => member.NodeId)];
         if (_members.Count > 0)
         {
-            foreach (NodeId joined in members.Except(_members))
-                Add($"Member {Name(joined)} joined the cluster.");
-            foreach (NodeId removed in _members.Except(members))
-                Add($"Member {Name(removed)} was removed.");
+            foreach (NodeId joinedMember in members.Except(_members))
+                AddEvent($"Member {Name(joinedMember)} joined the cluster.");
+            foreach (NodeId removedMember in _members.Except(members))
+                AddEvent($"Member {Name(removedMember)} was removed.");
         }
         _members = members;
         // Only a leader reports which members are unreachable.
         if (store.Status.Health is { } health)
         {
-            foreach (NodeId unreachable in health.Absent.Except(_unreachableMembers))
-                Add($"Member {Name(unreachable)} is unreachable.", isProblem: true);
-            foreach (NodeId recovered in _unreachableMembers.Except(health.Absent).Intersect(members))
-                Add($"Member {Name(recovered)} is reachable again.");
+            foreach (NodeId unreachableMember in health.Absent.Except(_unreachableMembers))
+                AddEvent($"Member {Name(unreachableMember)} is unreachable.", isProblem: true);
+            foreach (NodeId recoveredMember in _unreachableMembers.Except(health.Absent).Intersect(members))
+                AddEvent($"Member {Name(recoveredMember)} is reachable again.");
             _unreachableMembers = [.. health.Absent];
         }
         HashSet<string> alarms = [.. store.Alarms.Current.Select(Describe)];
-        foreach (string raised in alarms.Except(_alarms))
-            Add($"Alarm: {raised}", isProblem: true);
-        foreach (string cleared in _alarms.Except(alarms))
-            Add($"Alarm cleared: {cleared}");
+        foreach (string raisedAlarm in alarms.Except(_alarms))
+            AddEvent($"Alarm: {raisedAlarm}", isProblem: true);
+        foreach (string clearedAlarm in _alarms.Except(alarms))
+            AddEvent($"Alarm cleared: {clearedAlarm}");
         _alarms = alarms;
     }
 
@@ -71,7 +71,7 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
     private void RecordLeaderChange(LeaderChange change)
     {
         string leaderText = change.Leader is { } leader ? $"Member {Name(leader)} leads in term {change.Term}" : "No leader is known";
-        string previousLeader = _leader is { } last ? $"member {Name(last)}" : "the leader";
+        string previousLeader = _leader is { } lastLeader ? $"member {Name(lastLeader)}" : "the leader";
         string? reason = change.Reason switch
         {
             LeaderChangeReason.LeaderSilent => $"{previousLeader} stopped sending heartbeats",
@@ -82,10 +82,10 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
             _ => null,
         };
         _leader = change.Leader ?? _leader;
-        Add(reason is null ? $"{leaderText}." : $"{leaderText}: {reason}.", isProblem: change.Leader is null && reason is not null);
+        AddEvent(reason is null ? $"{leaderText}." : $"{leaderText}: {reason}.", isProblem: change.Leader is null && reason is not null);
     }
 
-    private void Add(string text, bool isProblem = false)
+    private void AddEvent(string text, bool isProblem = false)
     {
         lock (_lock)
         {

@@ -3,27 +3,27 @@ namespace RaftKv.WebConsole.Members;
 /// <summary>Records events and chart samples while the application runs. It uses only local state, and sends and writes nothing.</summary>
 internal sealed class ConsoleMonitor(KeyValueStore store, TimeProvider time) : IDisposable
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
-    public ClusterEventRecorder Events { get; } = new(store, time);
+    public ClusterEventRecorder EventRecorder { get; } = new(store, time);
 
-    public ChartRecorder Charts { get; } = new(store, time);
+    public ChartRecorder ChartRecorder { get; } = new(store, time);
 
     public void Start(CancellationToken stopping)
     {
-        _ = Task.Run(() => Events.RecordLeaderChangesAsync(stopping), stopping);
+        _ = Task.Run(() => EventRecorder.RecordLeaderChangesAsync(stopping), stopping);
         _ = Task.Run(() => PollAsync(stopping), stopping);
     }
 
-    public void Dispose() => Charts.Dispose();
+    public void Dispose() => ChartRecorder.Dispose();
 
     private async Task PollAsync(CancellationToken stopping)
     {
-        using PeriodicTimer timer = new(Interval, time);
+        using PeriodicTimer timer = new(PollInterval, time);
         do
         {
-            Events.RecordChanges();
-            Charts.Sample();
+            EventRecorder.RecordChanges();
+            ChartRecorder.TakeSample();
         }
         while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false));
     }

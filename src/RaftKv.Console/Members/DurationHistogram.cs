@@ -4,22 +4,22 @@ namespace RaftKv.WebConsole.Members;
 internal sealed class DurationHistogram
 {
     private const int BucketsPerDoubling = 4;
-    private const int Doublings = 32;
+    private const int DoublingCount = 32;
 
-    private readonly int[] _counts = new int[BucketsPerDoubling * Doublings];
+    private readonly int[] _bucketCounts = new int[BucketsPerDoubling * DoublingCount];
 
     public void Add(double seconds) =>
-        Interlocked.Increment(ref _counts[(int)Math.Min(BucketsPerDoubling * Math.Log2(Math.Max(1, seconds * 1e6)), _counts.Length - 1)]);
+        Interlocked.Increment(ref _bucketCounts[(int)Math.Min(BucketsPerDoubling * Math.Log2(Math.Max(1, seconds * 1e6)), _bucketCounts.Length - 1)]);
 
     /// <summary>Returns a quantile in milliseconds, or null if there are no values, and resets the histogram.</summary>
     public double? GetQuantileAndReset(double quantile)
     {
-        int[] counts = [.. Enumerable.Range(0, _counts.Length).Select(bucket => Interlocked.Exchange(ref _counts[bucket], 0))];
-        long remaining = (long)Math.Ceiling(counts.Sum(static count => (long)count) * quantile);
-        for (int bucket = 0; bucket < counts.Length && remaining > 0; bucket++)
+        int[] counts = [.. Enumerable.Range(0, _bucketCounts.Length).Select(bucket => Interlocked.Exchange(ref _bucketCounts[bucket], 0))];
+        long remainingSamples = (long)Math.Ceiling(counts.Sum(static count => (long)count) * quantile);
+        for (int bucket = 0; bucket < counts.Length && remainingSamples > 0; bucket++)
         {
-            remaining -= counts[bucket];
-            if (remaining <= 0)
+            remainingSamples -= counts[bucket];
+            if (remainingSamples <= 0)
                 return Math.Round(Math.Pow(2, (bucket + 0.5) / BucketsPerDoubling) / 1000, 3);
         }
         return null;

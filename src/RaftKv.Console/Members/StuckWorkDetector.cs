@@ -4,11 +4,11 @@ using RaftKv.Hosting.Work;
 namespace RaftKv.WebConsole.Members;
 
 /// <summary>Looks for stuck work on demand. Reading queues needs a quorum, so the overview waits only briefly. Not thread-safe.</summary>
-internal sealed class StuckWorkDetector(JobAndQueueOperations work, TimeProvider time)
+internal sealed class StuckWorkDetector(JobAndQueueOperations operations, TimeProvider time)
 {
     // Longer than the interval of the members' examination, because counting a long queue reads all its keys.
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan RefreshWaitMax = TimeSpan.FromSeconds(2);
 
     private Task _refreshTask = Task.CompletedTask;
     private volatile IReadOnlyList<Finding> _latestFindings = [];
@@ -17,10 +17,10 @@ internal sealed class StuckWorkDetector(JobAndQueueOperations work, TimeProvider
     /// <summary>Returns the latest findings.</summary>
     public async Task<IReadOnlyList<Finding>> GetFindingsAsync()
     {
-        if (_refreshTask.IsCompleted && (_refreshedAt is not { } ended || time.GetElapsedTime(ended) >= Interval))
+        if (_refreshTask.IsCompleted && (_refreshedAt is not { } refreshedAt || time.GetElapsedTime(refreshedAt) >= RefreshInterval))
         {
             _refreshTask = Task.Run(RefreshAsync);
-            await _refreshTask.WaitAsync(WaitMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _refreshTask.WaitAsync(RefreshWaitMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         return _latestFindings;
     }
@@ -29,7 +29,7 @@ internal sealed class StuckWorkDetector(JobAndQueueOperations work, TimeProvider
     {
         try
         {
-            _latestFindings = await work.GetFindingsAsync(CancellationToken.None).ConfigureAwait(false);
+            _latestFindings = await operations.GetFindingsAsync(CancellationToken.None).ConfigureAwait(false);
         }
         catch (Exception failure)
         {

@@ -31,19 +31,25 @@ internal sealed record BytesPreviewDto
 
     private static BytesPreviewDto Of(ReadOnlySpan<byte> bytes, int bytesMax, string? id)
     {
-        ReadOnlySpan<byte> visible = bytes[..Utf8Truncation.TruncatedLength(bytes, bytesMax)];
-        if (Utf8.IsValid(visible) && !HasControlCharacters(visible))
+        ReadOnlySpan<byte> previewBytes = bytes[..Utf8Truncation.TruncatedLength(bytes, bytesMax)];
+        if (Utf8.IsValid(previewBytes) && !HasControlCharacters(previewBytes))
         {
             return new BytesPreviewDto
             {
-                Text = Encoding.UTF8.GetString(visible),
+                Text = Encoding.UTF8.GetString(previewBytes),
                 Length = bytes.Length,
-                IsCut = visible.Length < bytes.Length,
+                IsCut = previewBytes.Length < bytes.Length,
                 Id = id,
             };
         }
-        visible = bytes[..Math.Min(bytes.Length, HexBytesMax)];
-        return new BytesPreviewDto { Hex = Convert.ToHexStringLower(visible), Length = bytes.Length, IsCut = visible.Length < bytes.Length, Id = id };
+        previewBytes = bytes[..Math.Min(bytes.Length, HexBytesMax)];
+        return new BytesPreviewDto
+        {
+            Hex = Convert.ToHexStringLower(previewBytes),
+            Length = bytes.Length,
+            IsCut = previewBytes.Length < bytes.Length,
+            Id = id,
+        };
     }
 
     private static bool HasControlCharacters(ReadOnlySpan<byte> text)

@@ -20,7 +20,7 @@ internal sealed class LeaseDto
     public required IReadOnlyList<BytesPreviewDto> Keys { get; init; }
 
     /// <summary>Formats a lease ID in hexadecimal, as in etcd's tools and in lock keys.</summary>
-    public static string FormatId(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
+    public static string FormatId(long leaseId) => leaseId.ToString("x", CultureInfo.InvariantCulture);
 }
 
 /// <summary>The holders and waiters of one lock, election or semaphore.</summary>

@@ -4,10 +4,11 @@ using RaftKv.Etcd.Users;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Checks a request's permissions again before each response, so that a stream ends when they are withdrawn.</summary>
-internal sealed class AuthorizingStreamWriter<T>(IServerStreamWriter<T> stream, RequestAuthorizer rules, ServerCallContext context, object request)
+internal sealed class AuthorizingStreamWriter<T>(
+    IServerStreamWriter<T> stream, RequestAuthorizer authorizer, ServerCallContext context, object request)
     : IServerStreamWriter<T>
 {
-    private readonly RequestAuthorizer _rules = rules.PinUser(context);
+    private readonly RequestAuthorizer _authorizer = authorizer.PinUser(context);
 
     public WriteOptions? WriteOptions
     {
@@ -19,7 +20,7 @@ internal sealed class AuthorizingStreamWriter<T>(IServerStreamWriter<T> stream, 
 
     public async Task WriteAsync(T message, CancellationToken cancellationToken)
     {
-        await _rules.CheckAsync(context, request).ConfigureAwait(false);
+        await _authorizer.CheckAsync(context, request).ConfigureAwait(false);
         await stream.WriteAsync(message, cancellationToken).ConfigureAwait(false);
     }
 }

@@ -14,7 +14,7 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Records calls in the audit trail. It lists the calls that are exempt, so that a new call is audited by default.</summary>
-internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker access, ILoggerFactory loggers)
+internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker accessChecker, ILoggerFactory loggers)
 {
     private const string KvServicePrefix = "/etcdserverpb.KV/";
 
@@ -29,7 +29,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     /// </summary>
     /// <param name="context">The call.</param>
     /// <param name="request">Its request, or null for a stream of requests.</param>
-    public AuditEntry? Begin(ServerCallContext context, object? request)
+    public AuditEntry? BeginEntry(ServerCallContext context, object? request)
     {
         if (IsOperatorAction(context, request))
             return CreateEntry(context, request, isKeyWrite: false);
@@ -45,7 +45,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
             _trail.Record(entry, AuditResult.Succeeded, response is TxnResponse { Succeeded: false } ? "the failure branch ran" : "");
     }
 
-    /// <summary>Records a call that has failed, perhaps before <see cref="Begin"/>. A denial is recorded for exempt calls too.</summary>
+    /// <summary>Records a call that has failed, perhaps before <see cref="BeginEntry"/>. A denial is recorded for exempt calls too.</summary>
     public void RecordFailure(AuditEntry? entry, ServerCallContext context, object? request, Status status)
     {
         if (entry is null or { IsKeyWrite: true } && ResultOf(status) == AuditResult.Denied && !IsOperatorAction(context, request))
@@ -53,7 +53,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
             RecordDenial(context, request, status, entry?.User);
             return;
         }
-        entry ??= Begin(context, request);
+        entry ??= BeginEntry(context, request);
         // Do not record the message of an unexpected error, because it may quote a value.
         if (entry is not null)
             _trail.Record(entry, ResultOf(status), status.StatusCode == StatusCode.Unknown ? nameof(StatusCode.Unknown) : status.Detail);
@@ -66,9 +66,9 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     /// <param name="user">The user who was admitted earlier, or null to identify the caller now.</param>
     public void RecordDenial(ServerCallContext context, object? request, Status status, string? user)
     {
-        bool isStale = user is null && (status.Detail == EtcdErrorStatus.AuthRevisionOld.Detail
-            || (status.Detail == EtcdErrorStatus.InvalidToken.Detail && access.HasExpiredToken(context)));
-        if (!isStale)
+        bool isStaleToken = user is null && (status.Detail == EtcdErrorStatus.AuthRevisionOld.Detail
+            || (status.Detail == EtcdErrorStatus.InvalidToken.Detail && accessChecker.HasExpiredToken(context)));
+        if (!isStaleToken)
             _trail.Record(CreateEntry(context, request, isKeyWrite: false, user), AuditResult.Denied, status.Detail);
         else if (_trail.IncludesKeyWrites)
             _trail.RecordAtDebugLevel(CreateEntry(context, request, isKeyWrite: false), AuditResult.Denied, status.Detail);
@@ -79,9 +79,9 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
         string method = context.Method;
         if (method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
             return request is CompactionRequest || context.GetHeader(AuditEntry.ToolHeader) is not null;
-        foreach (string service in UnauditedServicePrefixes)
+        foreach (string servicePrefix in UnauditedServicePrefixes)
         {
-            if (method.StartsWith(service, StringComparison.Ordinal))
+            if (method.StartsWith(servicePrefix, StringComparison.Ordinal))
                 return false;
         }
         return !AuditTrail.IsStatusQuery(method)
@@ -101,15 +101,15 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     {
         foreach (FieldDescriptor field in message.Descriptor.Fields.InFieldNumberOrder())
         {
-            object? content = field.Accessor.GetValue(message);
-            foreach (object? item in content as IList ?? new[] { content })
+            object? fieldValue = field.Accessor.GetValue(message);
+            foreach (object? item in fieldValue as IList ?? new[] { fieldValue })
                 AddField(target, prefix + field.Name, item);
         }
     }
 
-    private static void AddField(AuditTargetBuilder target, string path, object? content)
+    private static void AddField(AuditTargetBuilder target, string path, object? fieldValue)
     {
-        switch (content)
+        switch (fieldValue)
         {
             case IMessage nested:
                 AddFields(target, nested, $"{path}.");
@@ -128,7 +128,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
                 target.AddLiteral(path, "true");
                 break;
             case (long and not 0L) or (int and not 0) or Enum:
-                target.AddLiteral(path, Convert.ToString(content, CultureInfo.InvariantCulture)!);
+                target.AddLiteral(path, Convert.ToString(fieldValue, CultureInfo.InvariantCulture)!);
                 break;
         }
     }
@@ -138,7 +138,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
         string? account = context.GetHeader(AuditEntry.ToolHeader);
         AuditEntry entry = new(account is null ? "etcd" : "tool", context.Method, HttpCallerIdentity.RemoteAddressOf(context.ResolveHttpContext()))
         {
-            User = user ?? access.FindUser(context)?.Name.ToStringUtf8() ?? HttpCallerIdentity.UserOf(context.ResolveHttpContext()),
+            User = user ?? accessChecker.FindUser(context)?.Name.ToStringUtf8() ?? HttpCallerIdentity.UserOf(context.ResolveHttpContext()),
             OsAccount = account is null ? null : Uri.UnescapeDataString(account),
             IsKeyWrite = isKeyWrite,
         };

@@ -20,7 +20,8 @@ namespace RaftKv.Etcd.Calls;
 /// failures to etcd's errors.
 /// </summary>
 internal sealed class CallGate(
-    KeyValueStore store, EtcdAlarmAdapter alarms, RequestAuthorizer rules, EtcdMetrics metrics, IOptions<EtcdApiOptions> options, TimeProvider time,
+    KeyValueStore store, EtcdAlarmAdapter alarms, RequestAuthorizer authorizer, EtcdMetrics metrics, IOptions<EtcdApiOptions> options,
+    TimeProvider time,
     MemberStartupService startup, CallAuditRecorder audit, ILogger<CallGate> logger)
 {
     /// <summary>The path prefix of the KV service.</summary>
@@ -42,28 +43,28 @@ internal sealed class CallGate(
         where TRequest : class
     {
         // This is the hot path, so it duplicates StreamAsync instead of calling it.
-        RequestMemoryLimiter.MarkReceived(context);
+        RequestMemoryLimiter.MarkRequestReceived(context);
         using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
         AuditEntry? entry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
             recorder.RecordReceived(request);
-            long start = time.GetTimestamp();
-            bool needsBarrier = ReadBarrierPolicy.IsNeeded(request, rules.IsAuthEnabled);
-            if (needsBarrier)
+            long startedAt = time.GetTimestamp();
+            bool needsReadBarrier = ReadBarrierPolicy.IsNeeded(request, authorizer.IsAuthEnabled);
+            if (needsReadBarrier)
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-            entry = audit.Begin(context, request);
-            await rules.CheckAsync(context, request).ConfigureAwait(false);
+            entry = audit.BeginEntry(context, request);
+            await authorizer.CheckAsync(context, request).ConfigureAwait(false);
             // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
-            if (needsBarrier)
+            if (needsReadBarrier)
                 ReadBarrierPolicy.MarkPassed(context, request);
             // A client's writes never count as releases. Those extend the reserve, so any client could then exceed the quota without limit.
-            using SpaceReserveScope? reserve = UsesReserve(context, request) ? new(SpaceReserveUse.CleanupStep) : null;
-            if (reserve is null)
+            using SpaceReserveScope? reserveScope = UsesSpaceReserve(context, request) ? new(SpaceReserveUse.CleanupStep) : null;
+            if (reserveScope is null)
                 CheckQuota(request);
             TResponse response = await call(request, context).ConfigureAwait(false);
-            LogIfSlow(context, time.GetElapsedTime(start));
+            LogIfSlow(context, time.GetElapsedTime(startedAt));
             recorder.RecordSent(response);
             recorder.Code = StatusCode.OK;
             audit.RecordSuccess(entry, response);
@@ -92,8 +93,8 @@ internal sealed class CallGate(
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
                 effectiveRequest = new Wire.RangeRequest(range) { Serializable = true };
             }
-            await rules.CheckAsync(context, request).ConfigureAwait(false);
-            AuthorizingStreamWriter<TResponse> writer = new(new CountingStreamWriter<TResponse>(responses, recorder), rules, context, request);
+            await authorizer.CheckAsync(context, request).ConfigureAwait(false);
+            AuthorizingStreamWriter<TResponse> writer = new(new CountingStreamWriter<TResponse>(responses, recorder), authorizer, context, request);
             await call((TRequest)effectiveRequest, writer, context).ConfigureAwait(false);
         });
 
@@ -112,13 +113,13 @@ internal sealed class CallGate(
 
     private async Task StreamAsync(ServerCallContext context, object? request, Func<CallMetricsRecorder, Task> call)
     {
-        RequestMemoryLimiter.MarkReceived(context);
+        RequestMemoryLimiter.MarkRequestReceived(context);
         using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
         AuditEntry? entry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
-            entry = audit.Begin(context, request);
+            entry = audit.BeginEntry(context, request);
             await call(recorder).ConfigureAwait(false);
             recorder.Code = StatusCode.OK;
             audit.RecordSuccess(entry);
@@ -141,15 +142,16 @@ internal sealed class CallGate(
         return startup.BlocksCalls ? startup.ServingStarted.WaitAsync(context.CancellationToken) : Task.CompletedTask;
     }
 
-    private static bool UsesReserve(ServerCallContext context, object request) => context is SessionWriteCallContext { UsesReserve: true }
+    private static bool UsesSpaceReserve(ServerCallContext context, object request) => context is SessionWriteCallContext { UsesSpaceReserve: true }
         || (request is Wire.LeaseGrantRequest && context.GetHeader(SessionWriteLimits.UseReserveHeaderName) == "true");
 
     // An oversized request skips the quota check, so that it fails as too large and raises no alarm.
     private void CheckQuota(object request)
     {
-        EtcdApiOptions api = options.Value;
-        if (api.EnforcesQuota && QuotaCostEstimator.Cost(request) is > 0 and var cost && cost >= api.QuotaBytes - store.Status.StoreBytesUsed
-            && ((Google.Protobuf.IMessage)request).CalculateSize() <= api.RequestBytesMax)
+        EtcdApiOptions apiOptions = options.Value;
+        if (apiOptions.EnforcesQuota && QuotaCostEstimator.Cost(request) is > 0 and var cost
+            && cost >= apiOptions.QuotaBytes - store.Status.StoreBytesUsed
+            && ((Google.Protobuf.IMessage)request).CalculateSize() <= apiOptions.RequestBytesMax)
             throw new RaftKvException("The request would exceed the quota.", WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
@@ -159,9 +161,9 @@ internal sealed class CallGate(
         // automatically.
         if (error is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
             await alarms.RaiseNoSpaceAsync(context.CancellationToken).ConfigureAwait(false);
-        RpcException translated = Translate(error, context);
-        recorder.Code = translated.StatusCode;
-        return translated;
+        RpcException rpcError = Translate(error, context);
+        recorder.Code = rpcError.StatusCode;
+        return rpcError;
     }
 
     // Keys and values are never logged. Only KV calls count as slow requests, because others, such as Lock, block by design.
@@ -170,17 +172,18 @@ internal sealed class CallGate(
         string method = context.Method;
         if (options.Value.SlowCallTime is { Ticks: > 0 } slowCallThreshold && elapsed >= slowCallThreshold
             && _slowCallLogThrottle.ShouldLog(out long suppressedCalls))
-            ApiLog.SlowCall(logger, Milliseconds(elapsed), context.Peer, method, suppressedCalls);
-        TimeSpan expected = options.Value.SlowRequestTime;
-        if (elapsed < expected || expected <= TimeSpan.Zero || !method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
+            ApiLog.SlowCall(logger, FormatMilliseconds(elapsed), context.Peer, method, suppressedCalls);
+        TimeSpan slowRequestThreshold = options.Value.SlowRequestTime;
+        if (elapsed < slowRequestThreshold || slowRequestThreshold <= TimeSpan.Zero || !method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
             return;
         metrics.Calls.SlowRequests.Add();
         string prefix = method == ReadMethods[0] ? "read-only range " : "";
         if (_slowRequestLogThrottle.ShouldLog(out long suppressedRequests))
-            ApiLog.SlowRequest(logger, Milliseconds(elapsed), Milliseconds(expected), prefix, method[KvServicePrefix.Length..], suppressedRequests);
+            ApiLog.SlowRequest(logger, FormatMilliseconds(elapsed), FormatMilliseconds(slowRequestThreshold), prefix,
+                method[KvServicePrefix.Length..], suppressedRequests);
     }
 
-    private static string Milliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");
+    private static string FormatMilliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");
 
     private RpcException Translate(Exception error, ServerCallContext context)
     {

@@ -16,7 +16,7 @@ namespace RaftKv.Etcd.Calls;
 /// request that is large, compressed or malformed, or that must wait for memory, is left untouched for the library.
 /// </summary>
 /// <remarks>Interceptors and gRPC's own telemetry do not see these calls, so only the <c>raftkv</c> server uses this class.</remarks>
-internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter admission, ByteCountingMarshaller marshallers, TimeProvider time)
+internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter memoryLimiter, ByteCountingMarshaller marshaller, TimeProvider time)
 {
     private const string ContentType = "application/grpc";
     private const int PrefixBytes = 5;
@@ -34,19 +34,19 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     {
         if (!path.StartsWith(CallGate.KvServicePrefix, StringComparison.Ordinal))
             return;
-        NonBlockingMemoryBudget memory = admission.BudgetFor(path);
+        NonBlockingMemoryBudget memoryBudget = memoryLimiter.BudgetFor(path);
         _handlers.Add(path, (http, body, deadline) =>
         {
-            long cost = admission.CostOf(body.Length - PrefixBytes);
-            if (!memory.TryTake(cost))
+            long costBytes = memoryLimiter.MemoryCostOf(body.Length - PrefixBytes);
+            if (!memoryBudget.TryReserve(costBytes))
                 return null;
             if (TryParse<TRequest>(body.Slice(PrefixBytes)) is not { } request)
             {
-                memory.Return(cost);
+                memoryBudget.Release(costBytes);
                 return null;
             }
             http.Request.BodyReader.AdvanceTo(body.End);
-            return RunAsync(http, path, request, call, deadline, (memory, cost));
+            return RunAsync(http, path, request, call, deadline, (memoryBudget, costBytes));
         });
     }
 
@@ -61,31 +61,32 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
             return next(http);
         }
         GrpcDeadline deadline = new(http, time);
-        ValueTask<ReadResult> reading = ReadAsync(request.BodyReader, deadline.ReadToken);
-        return reading.IsCompletedSuccessfully
-            ? Dispatch(http, reading.Result, deadline, handler, next)
-            : DispatchAsync(http, reading, deadline, handler, next);
+        ValueTask<ReadResult> readTask = ReadAsync(request.BodyReader, deadline.ReadToken);
+        return readTask.IsCompletedSuccessfully
+            ? Dispatch(http, readTask.Result, deadline, handler, next)
+            : DispatchAsync(http, readTask, deadline, handler, next);
     }
 
     // Reads until the body has ended, or is known to be something other than one small message.
     private static async ValueTask<ReadResult> ReadAsync(PipeReader reader, CancellationToken cancellationToken)
     {
-        ReadResult read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
-        while (read is { IsCompleted: false, IsCanceled: false } && read.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallMessageLength(read.Buffer)))
+        ReadResult readResult = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
+        while (readResult is { IsCompleted: false, IsCanceled: false }
+            && readResult.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallMessageLength(readResult.Buffer)))
         {
-            reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
-            read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
+            reader.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.End);
+            readResult = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
         }
-        return read;
+        return readResult;
     }
 
     private static async Task DispatchAsync(
-        HttpContext http, ValueTask<ReadResult> reading, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
+        HttpContext http, ValueTask<ReadResult> readTask, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
     {
-        ReadResult read;
+        ReadResult readResult;
         try
         {
-            read = await reading.ConfigureAwait(false);
+            readResult = await readTask.ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or IOException)
         {
@@ -93,13 +94,13 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
                 deadline.FailUnreadRequest();
             return;
         }
-        await Dispatch(http, read, deadline, handler, next).ConfigureAwait(false);
+        await Dispatch(http, readResult, deadline, handler, next).ConfigureAwait(false);
     }
 
-    private static Task Dispatch(HttpContext http, ReadResult read, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
+    private static Task Dispatch(HttpContext http, ReadResult readResult, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
     {
-        ReadOnlySequence<byte> body = read.Buffer;
-        if (read.IsCompleted && body.Length == SmallMessageLength(body) && !deadline.HasPassed && handler(http, body, deadline) is { } call)
+        ReadOnlySequence<byte> body = readResult.Buffer;
+        if (readResult.IsCompleted && body.Length == SmallMessageLength(body) && !deadline.HasPassed && handler(http, body, deadline) is { } call)
             return call;
         // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
         http.Request.BodyReader.AdvanceTo(body.Start);
@@ -121,7 +122,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     {
         try
         {
-            return marshallers.Read<T>(payload);
+            return marshaller.Read<T>(payload);
         }
         catch (InvalidProtocolBufferException)
         {
@@ -136,7 +137,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         where TRequest : class
         where TResponse : IMessage
     {
-        DateTime deadlineTime = deadline.Remaining is { } remaining ? (time.GetUtcNow() + remaining).UtcDateTime : DateTime.MaxValue;
+        DateTime deadlineTime = deadline.RemainingTime is { } remaining ? (time.GetUtcNow() + remaining).UtcDateTime : DateTime.MaxValue;
         HttpResponse response = http.Response;
         response.ContentType = ContentType;
         try
@@ -161,7 +162,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         }
         finally
         {
-            reservation.From.Return(reservation.Bytes);
+            reservation.From.Release(reservation.Bytes);
             deadline.Dispose();
         }
     }
@@ -173,7 +174,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         prefix[0] = 0;
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], size);
         body.Advance(PrefixBytes);
-        marshallers.Write(message, size, body);
+        marshaller.Write(message, size, body);
     }
 
     // Percent-encodes a status message, as the gRPC over HTTP/2 specification requires for Status-Message.

@@ -13,7 +13,7 @@ using RaftKv.Etcd.Memory;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Serves the API as JSON over HTTP: the same services, reached by paths below <c>/v3/</c>.</summary>
-internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter admission, IOptions<EtcdApiOptions> options, TimeProvider time)
+internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimiter, IOptions<EtcdApiOptions> options, TimeProvider time)
 {
     private const int MessageOverheadBytes = 512 * 1024;
 
@@ -33,7 +33,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter admission,
         where TResponse : class, IMessage<TResponse> =>
         Add(paths, method, async (http, context) =>
         {
-            using MemoryReservation? reservation = await admission.AdmitJsonAsync(http, context.CancellationToken).ConfigureAwait(false);
+            using MemoryReservation? reservation = await memoryLimiter.AdmitJsonAsync(http, context.CancellationToken).ConfigureAwait(false);
             JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax * 2);
             // An empty body is equivalent to an empty object.
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
@@ -74,15 +74,15 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter admission,
     {
         IApplicationBuilder pipeline = endpoints.CreateApplicationBuilder().UseWebSockets();
         pipeline.Run(ServeAsync);
-        RequestDelegate serve = pipeline.Build();
-        endpoints.Map("/v3/{**path}", serve);
-        endpoints.Map("/v3beta/{**path}", serve);
+        RequestDelegate handler = pipeline.Build();
+        endpoints.Map("/v3/{**path}", handler);
+        endpoints.Map("/v3beta/{**path}", handler);
     }
 
-    private void Add(string[] paths, string method, Func<HttpContext, GatewayCallContext, Task> serve)
+    private void Add(string[] paths, string method, Func<HttpContext, GatewayCallContext, Task> handler)
     {
         foreach (string path in paths)
-            _handlers.Add(path, http => RunAsync(http, method, serve));
+            _handlers.Add(path, http => RunAsync(http, method, handler));
     }
 
     private Task ServeAsync(HttpContext http)
@@ -98,21 +98,21 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter admission,
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
         string path = (string?)http.Request.RouteValues["path"] ?? "";
-        if (!_handlers.TryGetValue(path, out Func<HttpContext, Task>? serve))
+        if (!_handlers.TryGetValue(path, out Func<HttpContext, Task>? handler))
             return GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.NotFound, "Not Found"));
         if (http.WebSockets.IsWebSocketRequest)
         {
             // Browsers do not apply CORS to WebSockets, so the server must check the origin.
             return http.Request.Headers.Origin.Count == 0 || headers.AccessControlAllowOrigin.Count > 0
-                ? GatewayWebSocketHandler.ServeAsync(http, serve)
+                ? GatewayWebSocketHandler.ServeAsync(http, handler)
                 : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, "This origin is not allowed"));
         }
         return HttpMethods.IsPost(http.Request.Method) || NonPostRoutes.Contains((http.Request.Method, path))
-            ? serve(http)
+            ? handler(http)
             : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.Unimplemented, "Method Not Allowed"));
     }
 
-    private async Task RunAsync(HttpContext http, string method, Func<HttpContext, GatewayCallContext, Task> serve)
+    private async Task RunAsync(HttpContext http, string method, Func<HttpContext, GatewayCallContext, Task> handler)
     {
         TimeSpan? timeout = GatewayCallContext.ParseTimeout(http.Request.Headers);
         DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
@@ -123,7 +123,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter admission,
         http.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         try
         {
-            await serve(http, new GatewayCallContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
+            await handler(http, new GatewayCallContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
         }
         catch (RpcException e) when (!http.RequestAborted.IsCancellationRequested)
         {

@@ -18,12 +18,12 @@ internal sealed class LongLivedStreamRunner(KeyValueStore store, IOptions<EtcdAp
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(
             context.CancellationToken, host.ApplicationStopping);
-        List<Task> running = [.. loops.Select(loop => loop(cancellation.Token))];
+        List<Task> loopTasks = [.. loops.Select(loop => loop(cancellation.Token))];
         if (CallGate.NeedsLeader(context))
-            running.Add(FailOnLeaderLossAsync(cancellation.Token));
+            loopTasks.Add(FailOnLeaderLossAsync(cancellation.Token));
         try
         {
-            await (await Task.WhenAny(running).ConfigureAwait(false)).ConfigureAwait(false);
+            await (await Task.WhenAny(loopTasks).ConfigureAwait(false)).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (host.ApplicationStopping.IsCancellationRequested)
         {
@@ -33,7 +33,7 @@ internal sealed class LongLivedStreamRunner(KeyValueStore store, IOptions<EtcdAp
         {
             await cancellation.CancelAsync().ConfigureAwait(false);
             // Ignore the other parts' exceptions: the first part has reported why the stream ended.
-            await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(loopTasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

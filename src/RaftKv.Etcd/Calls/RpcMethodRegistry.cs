@@ -92,8 +92,8 @@ internal sealed class RpcMethodRegistry(
 
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<RpcMethodRegistry> context)
     {
-        foreach (Action<ServiceMethodProviderContext<RpcMethodRegistry>> add in _registrations)
-            add(context);
+        foreach (Action<ServiceMethodProviderContext<RpcMethodRegistry>> register in _registrations)
+            register(context);
     }
 
     private Method<TRequest, TResponse> CreateMethod<TRequest, TResponse>(MethodType type, string path)

@@ -15,7 +15,7 @@ internal sealed class SessionWriteCallContext(
     public WriteId Id => id;
 
     /// <inheritdoc cref="Wire.SessionWrite.UsesReserve"/>
-    public bool UsesReserve { get; init; }
+    public bool UsesSpaceReserve { get; init; }
 
     protected override string MethodCore => method;
 

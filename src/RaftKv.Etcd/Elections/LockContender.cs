@@ -1,11 +1,11 @@
 namespace RaftKv.Etcd.Elections;
 
 /// <summary>A contender for a lock or an election.</summary>
-/// <param name="Name">The name of the lock or election.</param>
+/// <param name="LockName">The name of the lock or election.</param>
 /// <param name="Key">The contender's key.</param>
-/// <param name="Lease">The lease that the key is attached to.</param>
+/// <param name="LeaseId">The lease that the key is attached to.</param>
 /// <param name="CreateRevision">The key's create revision, which determines the order of the contenders.</param>
 /// <param name="Revision">The store's revision after this call entered the contender.</param>
 /// <param name="ExistingKey">The existing key, if the contender had already entered.</param>
 internal sealed record LockContender(
-    ReadOnlyMemory<byte> Name, ReadOnlyMemory<byte> Key, long Lease, long CreateRevision, long Revision, KeyValue? ExistingKey);
+    ReadOnlyMemory<byte> LockName, ReadOnlyMemory<byte> Key, long LeaseId, long CreateRevision, long Revision, KeyValue? ExistingKey);

@@ -16,23 +16,23 @@ internal sealed class LockContenderQueue(KeyValueStore store)
 
     /// <summary>Creates a contender's key, unless it exists.</summary>
     /// <param name="name">The name of the lock or election.</param>
-    /// <param name="lease">The lease to attach the key to. 0 grants a one-minute lease that is never renewed.</param>
+    /// <param name="leaseId">The lease to attach the key to. 0 grants a one-minute lease that is never renewed.</param>
     /// <param name="value">The key's value.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<LockContender> EnqueueAsync(
-        ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> name, long leaseId, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        if (lease == 0)
-            lease = (await store.Leases.GrantAsync(DefaultLeaseTtl, 0, cancellationToken).ConfigureAwait(false)).Id;
-        byte[] key = [.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(FormatLeaseId(lease))];
+        if (leaseId == 0)
+            leaseId = (await store.Leases.GrantAsync(DefaultLeaseTtl, 0, cancellationToken).ConfigureAwait(false)).Id;
+        byte[] key = [.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(FormatLeaseId(leaseId))];
         KeyRange keyRange = KeyRange.Single(key);
         TransactionResult result = await store.TransactAsync(
             Transaction.When(Compare.CreateRevision(keyRange).Equal(0))
-                .Then(Operation.Put(key, value, new PutOptions { Lease = lease }))
+                .Then(Operation.Put(key, value, new PutOptions { Lease = leaseId }))
                 .Else(Operation.Range(keyRange)),
             cancellationToken).ConfigureAwait(false);
-        KeyValue? existing = result.Results[0] is RangeResult { Items: [KeyValue found] } ? found : null;
-        return new LockContender(name, key, lease, existing?.CreateRevision ?? result.Revision, result.Revision, existing);
+        KeyValue? existingKey = result.Results[0] is RangeResult { Items: [KeyValue foundPair] } ? foundPair : null;
+        return new LockContender(name, key, leaseId, existingKey?.CreateRevision ?? result.Revision, result.Revision, existingKey);
     }
 
     /// <summary>
@@ -42,8 +42,8 @@ internal sealed class LockContenderQueue(KeyValueStore store)
     {
         while (true)
         {
-            (KeyValue? predecessor, long revision) = await FindAsync(
-                contender.Name, contender.CreateRevision, cancellationToken).ConfigureAwait(false);
+            (KeyValue? predecessor, long revision) = await FindContenderAsync(
+                contender.LockName, contender.CreateRevision, cancellationToken).ConfigureAwait(false);
             if (predecessor is null)
                 return;
             WatchOptions watchOptions = new() { FromRevision = revision + 1, ExcludePuts = true };
@@ -55,27 +55,27 @@ internal sealed class LockContenderQueue(KeyValueStore store)
 
     /// <summary>Finds the holder's key, which is null if there is no contender.</summary>
     public Task<(KeyValue? Holder, long Revision)> FindHolderAsync(ReadOnlyMemory<byte> name, CancellationToken cancellationToken) =>
-        FindAsync(name, createdBefore: null, cancellationToken);
+        FindContenderAsync(name, createdBefore: null, cancellationToken);
 
     /// <summary>Returns the range of keys under a name.</summary>
     public static KeyRange KeysUnder(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
     // Finds the newest contender that was created before the given revision. If no revision is given, finds the oldest contender.
-    private async Task<(KeyValue? Contender, long Revision)> FindAsync(
+    private async Task<(KeyValue? Contender, long Revision)> FindContenderAsync(
         ReadOnlyMemory<byte> name, long? createdBefore, CancellationToken cancellationToken)
     {
         while (true)
         {
-            RangeResult found = await ReadAsync(limit: 1).ConfigureAwait(false);
-            if (found.Items is not [var first] || LockKeyMatcher.Matches(first))
-                return (found.Items is [var contender] ? contender : null, found.Revision);
+            RangeResult rangeResult = await ReadAsync(limit: 1).ConfigureAwait(false);
+            if (rangeResult.Items is not [var firstPair] || LockKeyMatcher.Matches(firstPair))
+                return (rangeResult.Items is [var contender] ? contender : null, rangeResult.Revision);
             // The key is ordinary data. List all keys to find a contender, but without their values, which may be large.
-            found = await ReadAsync(limit: 0).ConfigureAwait(false);
-            if (found.Items.FirstOrDefault(LockKeyMatcher.Matches) is not { } key)
-                return (null, found.Revision);
-            KeyValue? withValue = await store.GetAsync(key.Key, null, cancellationToken).ConfigureAwait(false);
-            if (withValue?.ModRevision == key.ModRevision)
-                return (withValue, found.Revision);
+            rangeResult = await ReadAsync(limit: 0).ConfigureAwait(false);
+            if (rangeResult.Items.FirstOrDefault(LockKeyMatcher.Matches) is not { } key)
+                return (null, rangeResult.Revision);
+            KeyValue? pairWithValue = await store.GetAsync(key.Key, null, cancellationToken).ConfigureAwait(false);
+            if (pairWithValue?.ModRevision == key.ModRevision)
+                return (pairWithValue, rangeResult.Revision);
         }
 
         ValueTask<RangeResult> ReadAsync(int limit) => store.RangeAsync(
@@ -92,6 +92,8 @@ internal sealed class LockContenderQueue(KeyValueStore store)
     }
 
     // Formats a lease ID as Go does: a negative number gets a minus sign instead of two's complement.
-    private static string FormatLeaseId(long lease) =>
-        lease < 0 ? "-" + unchecked((ulong)-lease).ToString("x", CultureInfo.InvariantCulture) : lease.ToString("x", CultureInfo.InvariantCulture);
+    private static string FormatLeaseId(long leaseId) =>
+        leaseId < 0
+            ? "-" + unchecked((ulong)-leaseId).ToString("x", CultureInfo.InvariantCulture)
+            : leaseId.ToString("x", CultureInfo.InvariantCulture);
 }

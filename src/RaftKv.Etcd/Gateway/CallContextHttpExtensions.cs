@@ -8,8 +8,8 @@ internal static class CallContextHttpExtensions
 {
     public static HttpContext ResolveHttpContext(this ServerCallContext context) => context switch
     {
-        FastPathCallContext direct => direct.Http,
-        GatewayCallContext gateway => gateway.Http,
+        FastPathCallContext fastPath => fastPath.HttpContext,
+        GatewayCallContext gateway => gateway.HttpContext,
         _ => context.GetHttpContext(),
     };
 

@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Gateway;
 /// <summary>The context of a gRPC call that is served without the gRPC library. Services read its headers from the request.</summary>
 internal sealed class FastPathCallContext(HttpContext http, string method, DateTime deadline, CancellationToken cancellationToken) : ServerCallContext
 {
-    public HttpContext Http => http;
+    public HttpContext HttpContext => http;
 
     protected override string MethodCore => method;
 

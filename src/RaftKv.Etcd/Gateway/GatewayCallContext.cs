@@ -16,7 +16,7 @@ internal sealed class GatewayCallContext(HttpContext http, string method, DateTi
     private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
 
     /// <summary>The call's HTTP request.</summary>
-    public HttpContext Http => http;
+    public HttpContext HttpContext => http;
 
     protected override string MethodCore => method;
 
@@ -67,8 +67,8 @@ internal sealed class GatewayCallContext(HttpContext http, string method, DateTi
         Metadata metadata = new() { { GatewayMarkerKey, headers.Accept.ToString() } };
         if (headers.Authorization.ToString() is { Length: > 0 } token)
             metadata.Add("token", token);
-        if (headers.TraceParent.ToString() is { Length: > 0 } trace)
-            metadata.Add("traceparent", trace);
+        if (headers.TraceParent.ToString() is { Length: > 0 } traceParent)
+            metadata.Add("traceparent", traceParent);
         foreach ((string name, Microsoft.Extensions.Primitives.StringValues value) in headers)
         {
             if (name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase) && !name.EndsWith("-bin", StringComparison.OrdinalIgnoreCase))

@@ -40,21 +40,21 @@ internal static class GatewayJsonSerializer
     /// <summary>Writes a message without spaces, because scripts search the output for exact text.</summary>
     public static string Write(IMessage message)
     {
-        string formatted = Formatter.Format(message);
-        StringBuilder text = new(formatted.Length);
-        bool isQuoted = false;
-        for (int index = 0; index < formatted.Length; index++)
+        string formattedJson = Formatter.Format(message);
+        StringBuilder text = new(formattedJson.Length);
+        bool isInsideString = false;
+        for (int index = 0; index < formattedJson.Length; index++)
         {
-            char next = formatted[index];
-            if (isQuoted && next == '\\')
+            char character = formattedJson[index];
+            if (isInsideString && character == '\\')
             {
-                text.Append(next).Append(formatted[++index]);
+                text.Append(character).Append(formattedJson[++index]);
                 continue;
             }
-            if (next == '"')
-                isQuoted = !isQuoted;
-            if (isQuoted || next != ' ')
-                text.Append(next);
+            if (character == '"')
+                isInsideString = !isInsideString;
+            if (isInsideString || character != ' ')
+                text.Append(character);
         }
         return text.ToString();
     }
@@ -77,11 +77,12 @@ internal static class GatewayJsonSerializer
     }
 
     // Converts URL-safe and unpadded base64, which etcd's gateway accepts but the parser does not. Also rejects unknown enum names.
-    private static void Normalize(JsonObject fields, MessageDescriptor type)
+    private static void Normalize(JsonObject fields, MessageDescriptor descriptor)
     {
         foreach ((string name, JsonNode? value) in fields.ToArray())
         {
-            FieldDescriptor? field = type.FindFieldByName(name) ?? type.Fields.InFieldNumberOrder().FirstOrDefault(known => known.JsonName == name);
+            FieldDescriptor? field = descriptor.FindFieldByName(name)
+                ?? descriptor.Fields.InFieldNumberOrder().FirstOrDefault(knownField => knownField.JsonName == name);
             if (field is null || value is null)
                 continue;
             if (value is JsonArray list && field.IsRepeated)
@@ -98,17 +99,17 @@ internal static class GatewayJsonSerializer
 
     private static void NormalizeValue(JsonNode? value, FieldDescriptor field, Action<JsonNode> replace)
     {
-        if (value is JsonObject inner && field.FieldType == FieldType.Message)
+        if (value is JsonObject nestedObject && field.FieldType == FieldType.Message)
         {
-            Normalize(inner, field.MessageType);
+            Normalize(nestedObject, field.MessageType);
             return;
         }
         // The parser reads numbers as doubles, which would round lease and member IDs. It reads strings exactly.
         if (field.FieldType is FieldType.Int64 or FieldType.UInt64 && value?.GetValueKind() == JsonValueKind.Number)
             replace(JsonValue.Create(value.ToJsonString()));
-        if (value is not JsonValue single || single.GetValueKind() != JsonValueKind.String)
+        if (value is not JsonValue scalar || scalar.GetValueKind() != JsonValueKind.String)
             return;
-        string text = single.GetValue<string>();
+        string text = scalar.GetValue<string>();
         if (field.FieldType == FieldType.Bytes)
         {
             string standardBase64 = text.Replace('-', '+').Replace('_', '/').TrimEnd('=');

@@ -18,36 +18,36 @@ internal static class GatewayWebSocketHandler
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(2);
 
     [SuppressMessage("ApiDesign", "RS0030", Justification = "CancelAfter uses the TimeProvider that its source was created with.")]
-    public static async Task ServeAsync(HttpContext http, Func<HttpContext, Task> serve)
+    public static async Task ServeAsync(HttpContext http, Func<HttpContext, Task> handler)
     {
         string? token = http.WebSockets.WebSocketRequestedProtocols is [BearerSubprotocol, var bearer] ? bearer : null;
         using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync(token is null ? null : BearerSubprotocol).ConfigureAwait(false);
-        using CancellationTokenSource callEnded = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        using CancellationTokenSource callEndedSource = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         // Canceling a send aborts the socket, so a client that closes gets some time for the closing handshake.
-        using CancellationTokenSource abort = new(Timeout.InfiniteTimeSpan, TimeProvider.System);
-        using CancellationTokenRegistration abortRegistration = callEnded.Token.Register(() => abort.CancelAfter(CloseTimeout));
-        using WebSocketLineStream responses = new(socket, abort.Token);
-        Pipe requests = new();
-        DefaultHttpContext call = new() { RequestAborted = callEnded.Token, RequestServices = http.RequestServices };
-        call.Features.Set(http.Features.Get<IHttpConnectionFeature>());
-        call.Features.Set<IHttpResponseFeature>(new WebSocketResponseFeature(responses));
+        using CancellationTokenSource abortSource = new(Timeout.InfiniteTimeSpan, TimeProvider.System);
+        using CancellationTokenRegistration abortRegistration = callEndedSource.Token.Register(() => abortSource.CancelAfter(CloseTimeout));
+        using WebSocketLineStream responseStream = new(socket, abortSource.Token);
+        Pipe requestPipe = new();
+        DefaultHttpContext callContext = new() { RequestAborted = callEndedSource.Token, RequestServices = http.RequestServices };
+        callContext.Features.Set(http.Features.Get<IHttpConnectionFeature>());
+        callContext.Features.Set<IHttpResponseFeature>(new WebSocketResponseFeature(responseStream));
         foreach ((string name, Microsoft.Extensions.Primitives.StringValues value) in http.Request.Headers)
-            call.Request.Headers[name] = value;
+            callContext.Request.Headers[name] = value;
         if (token is not null)
-            call.Request.Headers.Authorization = token;
-        (call.Request.Body, call.Response.Body) = (requests.Reader.AsStream(), responses);
-        Task receiving = ReceiveAsync(socket, requests.Writer, callEnded);
+            callContext.Request.Headers.Authorization = token;
+        (callContext.Request.Body, callContext.Response.Body) = (requestPipe.Reader.AsStream(), responseStream);
+        Task receiveTask = ReceiveAsync(socket, requestPipe.Writer, callEndedSource);
         try
         {
-            await IgnoreDisconnectAsync(() => serve(call)).ConfigureAwait(false);
-            await IgnoreDisconnectAsync(responses.EndAsync).ConfigureAwait(false);
+            await IgnoreDisconnectAsync(() => handler(callContext)).ConfigureAwait(false);
+            await IgnoreDisconnectAsync(responseStream.EndAsync).ConfigureAwait(false);
         }
         finally
         {
-            await requests.Reader.CompleteAsync().ConfigureAwait(false);
+            await requestPipe.Reader.CompleteAsync().ConfigureAwait(false);
             using CancellationTokenSource timeout = new(CloseTimeout, TimeProvider.System);
-            using CancellationTokenRegistration closing = timeout.Token.Register(callEnded.Cancel);
-            await receiving.ConfigureAwait(false);
+            using CancellationTokenRegistration timeoutRegistration = timeout.Token.Register(callEndedSource.Cancel);
+            await receiveTask.ConfigureAwait(false);
         }
     }
 
@@ -64,28 +64,28 @@ internal static class GatewayWebSocketHandler
     }
 
     // The call ends when the client closes the socket.
-    private static async Task ReceiveAsync(WebSocket socket, PipeWriter requests, CancellationTokenSource callEnded)
+    private static async Task ReceiveAsync(WebSocket socket, PipeWriter requestPipe, CancellationTokenSource callEndedSource)
     {
         try
         {
-            while (await socket.ReceiveAsync(requests.GetMemory(), callEnded.Token).ConfigureAwait(false)
-                is { MessageType: not WebSocketMessageType.Close } part)
+            while (await socket.ReceiveAsync(requestPipe.GetMemory(), callEndedSource.Token).ConfigureAwait(false)
+                is { MessageType: not WebSocketMessageType.Close } receiveResult)
             {
-                requests.Advance(part.Count);
-                await requests.FlushAsync(callEnded.Token).ConfigureAwait(false);
+                requestPipe.Advance(receiveResult.Count);
+                await requestPipe.FlushAsync(callEndedSource.Token).ConfigureAwait(false);
             }
         }
         catch (Exception e) when (IsDisconnect(e))
         {
             // The client disconnected without a close message. End the call all the same.
         }
-        await callEnded.CancelAsync().ConfigureAwait(false);
+        await callEndedSource.CancelAsync().ConfigureAwait(false);
     }
 
     private static bool IsDisconnect(Exception error) => error is WebSocketException or OperationCanceledException or IOException;
 
-    private sealed class WebSocketResponseFeature(WebSocketLineStream responses) : HttpResponseFeature
+    private sealed class WebSocketResponseFeature(WebSocketLineStream responseStream) : HttpResponseFeature
     {
-        public override bool HasStarted => responses.HasWritten;
+        public override bool HasStarted => responseStream.HasWritten;
     }
 }

@@ -12,14 +12,14 @@ namespace RaftKv.Etcd.Gateway;
 [SuppressMessage("Design", "CA1001", Justification = "Dispose releases the source. The analyzer does not recognize that in a struct.")]
 internal readonly struct GrpcDeadline : IDisposable
 {
-    private const string Header = "grpc-timeout";
+    private const string TimeoutHeaderName = "grpc-timeout";
 
     private readonly HttpContext _http;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource? _source;
     private readonly CancellationTokenRegistration _abortRegistration;
     private readonly TimeSpan _timeout;
-    private readonly long _start;
+    private readonly long _startedAt;
 
     public GrpcDeadline(HttpContext http, TimeProvider time)
     {
@@ -27,16 +27,16 @@ internal readonly struct GrpcDeadline : IDisposable
         // The gRPC library treats a timeout of zero as no timeout.
         if (GatewayCallContext.ParseTimeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
             return;
-        (_timeout, _start) = (timeout, time.GetTimestamp());
+        (_timeout, _startedAt) = (timeout, time.GetTimestamp());
         _source = new CancellationTokenSource(timeout, time);
         _abortRegistration = http.RequestAborted.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
     }
 
     /// <summary>The remaining time; null if the call has no deadline.</summary>
-    public TimeSpan? Remaining => _source is null ? null : TimeSpan.FromTicks(Math.Max(0, (_timeout - _time.GetElapsedTime(_start)).Ticks));
+    public TimeSpan? RemainingTime => _source is null ? null : TimeSpan.FromTicks(Math.Max(0, (_timeout - _time.GetElapsedTime(_startedAt)).Ticks));
 
     /// <summary>Whether the deadline has passed. This reads the clock, because the timer fires late on a busy server.</summary>
-    public bool HasPassed => Remaining == TimeSpan.Zero;
+    public bool HasPassed => RemainingTime == TimeSpan.Zero;
 
     /// <summary>Canceled at the deadline, or when the client disconnects.</summary>
     public CancellationToken CallToken => _source?.Token ?? _http.RequestAborted;
@@ -50,7 +50,7 @@ internal readonly struct GrpcDeadline : IDisposable
     /// <returns>False if the deadline has passed. The call has then been ended.</returns>
     public bool TryPropagate()
     {
-        if (Remaining is not { } remaining)
+        if (RemainingTime is not { } remaining)
             return true;
         if (remaining == TimeSpan.Zero)
         {
@@ -61,7 +61,7 @@ internal readonly struct GrpcDeadline : IDisposable
         {
             // The header has at most eight digits.
             (double count, char unit) = remaining.Days == 0 ? (remaining.TotalMilliseconds, 'm') : (remaining.TotalSeconds, 'S');
-            _http.Request.Headers[Header] = string.Create(CultureInfo.InvariantCulture, $"{Math.Ceiling(count)}{unit}");
+            _http.Request.Headers[TimeoutHeaderName] = string.Create(CultureInfo.InvariantCulture, $"{Math.Ceiling(count)}{unit}");
         }
         return true;
     }

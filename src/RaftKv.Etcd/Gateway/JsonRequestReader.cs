@@ -18,9 +18,9 @@ internal sealed class JsonRequestReader<T>(PipeReader body, int bytesMax) : IAsy
     {
         while (true)
         {
-            ReadResult read = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
-            ReadOnlySequence<byte> buffer = read.Buffer;
-            if (JsonFraming.FindFirstValue(buffer, read.IsCompleted) is { } value)
+            ReadResult readResult = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
+            ReadOnlySequence<byte> buffer = readResult.Buffer;
+            if (JsonFraming.FindFirstValue(buffer, readResult.IsCompleted) is { } value)
             {
                 byte[] json = value.ToArray();
                 body.AdvanceTo(value.End);
@@ -28,7 +28,7 @@ internal sealed class JsonRequestReader<T>(PipeReader body, int bytesMax) : IAsy
                 return true;
             }
             body.AdvanceTo(buffer.Start, buffer.End);
-            if (read.IsCompleted)
+            if (readResult.IsCompleted)
                 return false;
             if (buffer.Length > bytesMax)
                 throw EtcdErrorStatus.MessageTooLarge(buffer.Length, bytesMax);

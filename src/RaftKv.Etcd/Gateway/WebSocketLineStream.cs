@@ -36,10 +36,11 @@ internal sealed class WebSocketLineStream(WebSocket socket, CancellationToken ab
             while (!buffer.IsEmpty)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                int end = buffer.Span.IndexOf((byte)'\n');
-                (HasWritten, _isMidLine) = (true, end < 0);
-                await socket.SendAsync(_isMidLine ? buffer : buffer[..end], WebSocketMessageType.Text, !_isMidLine, abortToken).ConfigureAwait(false);
-                buffer = _isMidLine ? default : buffer[(end + 1)..];
+                int newlineIndex = buffer.Span.IndexOf((byte)'\n');
+                (HasWritten, _isMidLine) = (true, newlineIndex < 0);
+                await socket.SendAsync(
+                    _isMidLine ? buffer : buffer[..newlineIndex], WebSocketMessageType.Text, !_isMidLine, abortToken).ConfigureAwait(false);
+                buffer = _isMidLine ? default : buffer[(newlineIndex + 1)..];
             }
         }
         catch (WebSocketException e)

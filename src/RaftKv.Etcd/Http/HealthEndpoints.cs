@@ -27,10 +27,10 @@ internal sealed class HealthEndpoints(
 
     public void Map(IEndpointRouteBuilder endpoints)
     {
-        endpoints.Map("/version", context => ServeGetOnly(context, VersionAsync));
-        endpoints.Map("/health", context => ServeGetOnly(context, HealthAsync));
-        endpoints.Map("/livez/{check?}", context => ServeGetOnly(context, http => CheckAsync(http, LivenessChecks)));
-        endpoints.Map("/readyz/{check?}", context => ServeGetOnly(context, http => CheckAsync(http, ReadinessChecks)));
+        endpoints.Map("/version", context => ServeGetOnly(context, ServeVersionAsync));
+        endpoints.Map("/health", context => ServeGetOnly(context, ServeHealthAsync));
+        endpoints.Map("/livez/{check?}", context => ServeGetOnly(context, http => ServeChecksAsync(http, LivenessChecks)));
+        endpoints.Map("/readyz/{check?}", context => ServeGetOnly(context, http => ServeChecksAsync(http, ReadinessChecks)));
     }
 
     private static Task ServeGetOnly(HttpContext context, Func<HttpContext, Task> handler)
@@ -42,21 +42,22 @@ internal sealed class HealthEndpoints(
         return context.Response.WriteAsync("Method Not Allowed\n");
     }
 
-    private Task VersionAsync(HttpContext context)
+    private Task ServeVersionAsync(HttpContext context)
     {
         context.Response.ContentType = "application/json";
-        EtcdApiOptions api = options.Value;
-        string storage = api.StorageVersion.Length == 0 ? "" : $",\"storage\":\"{api.StorageVersion}\"";
-        return context.Response.WriteAsync($$"""{"etcdserver":"{{api.Version}}","etcdcluster":"{{api.ReportedVersion.ToString(2)}}.0"{{storage}}}""");
+        EtcdApiOptions apiOptions = options.Value;
+        string storageVersionJson = apiOptions.StorageVersion.Length == 0 ? "" : $",\"storage\":\"{apiOptions.StorageVersion}\"";
+        return context.Response.WriteAsync(
+            $$"""{"etcdserver":"{{apiOptions.Version}}","etcdcluster":"{{apiOptions.ReportedVersion.ToString(2)}}.0"{{storageVersionJson}}}""");
     }
 
-    private async Task HealthAsync(HttpContext context)
+    private async Task ServeHealthAsync(HttpContext context)
     {
         bool isSerializable = context.Request.Query["serializable"] == "true";
         string reason = "";
-        IEnumerable<string?> activeAlarms = alarms.Current.Select(alarm => alarm.Alarm.ToString().ToUpperInvariant());
-        if (activeAlarms.Except(context.Request.Query["exclude"]).FirstOrDefault() is { } raised)
-            reason = $"ALARM {raised}";
+        IEnumerable<string?> activeAlarms = alarms.ActiveAlarms.Select(alarm => alarm.Alarm.ToString().ToUpperInvariant());
+        if (activeAlarms.Except(context.Request.Query["exclude"]).FirstOrDefault() is { } raisedAlarm)
+            reason = $"ALARM {raisedAlarm}";
         else if (!isSerializable && store.Leader is null)
             reason = "RAFT NO LEADER";
         else if (await TryReadAsync(isSerializable, context.RequestAborted).ConfigureAwait(false) is { } failure)
@@ -68,7 +69,7 @@ internal sealed class HealthEndpoints(
         await context.Response.WriteAsync($$"""{"health":"{{health}}","reason":{{Quote(reason)}}}""").ConfigureAwait(false);
     }
 
-    private async Task CheckAsync(HttpContext context, string[] checks)
+    private async Task ServeChecksAsync(HttpContext context, string[] checks)
     {
         string? requestedCheck = (string?)context.Request.RouteValues["check"];
         if (requestedCheck is not null && !checks.Contains(requestedCheck))
@@ -77,26 +78,26 @@ internal sealed class HealthEndpoints(
             await context.Response.WriteAsync("404 page not found\n").ConfigureAwait(false);
             return;
         }
-        bool failed = false;
+        bool hasFailedCheck = false;
         StringBuilder lines = new();
         foreach (string check in checks.Where(check => (requestedCheck ?? check) == check && !context.Request.Query["exclude"].Contains(check)))
         {
             string? failure = await RunCheckAsync(check, context.RequestAborted).ConfigureAwait(false);
             metrics.RecordProbe(checks == LivenessChecks ? "livez" : "readyz", check, failure is null);
-            failed |= failure is not null;
+            hasFailedCheck |= failure is not null;
             lines.Append(failure is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {failure}\n");
         }
         context.Response.ContentType = "text/plain; charset=utf-8";
-        context.Response.StatusCode = failed ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK;
-        string details = failed || context.Request.Query.ContainsKey("verbose") ? lines.ToString() : "";
-        await context.Response.WriteAsync(details + (failed ? "" : "ok\n")).ConfigureAwait(false);
+        context.Response.StatusCode = hasFailedCheck ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK;
+        string details = hasFailedCheck || context.Request.Query.ContainsKey("verbose") ? lines.ToString() : "";
+        await context.Response.WriteAsync(details + (hasFailedCheck ? "" : "ok\n")).ConfigureAwait(false);
     }
 
     private async ValueTask<string?> RunCheckAsync(string check, CancellationToken cancellationToken) => check switch
     {
         SerializableReadCheck => await TryReadAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
         LinearizableReadCheck => await TryReadAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
-        CorruptionCheck when alarms.Current.Any(alarm => alarm.Alarm == AlarmType.Corrupt) => "alarm activated: CORRUPT",
+        CorruptionCheck when alarms.ActiveAlarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt) => "alarm activated: CORRUPT",
         CorruptionCheck => store.Status.IsRebuilding ? "the store differs from the majority's and is being rebuilt" : null,
         _ => members.IsLearner ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
     };

@@ -13,7 +13,7 @@ namespace RaftKv.Etcd.Listening;
 /// HTTP handler of each API port gets a private copy of the server's options. This needs reflection. If the reflection fails, the application's
 /// limits apply everywhere. Only <c>ListenEtcd</c> does this; a dedicated API server just calls <see cref="RelaxLimits"/>.
 /// </remarks>
-internal sealed class ApiLimits(RequestMemoryLimiter? admission, ILogger<ApiLimits> logger)
+internal sealed class ApiLimits(RequestMemoryLimiter? memoryLimiter, ILogger<ApiLimits> logger)
 {
     private const BindingFlags InstanceMemberFlags = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
@@ -23,60 +23,60 @@ internal sealed class ApiLimits(RequestMemoryLimiter? admission, ILogger<ApiLimi
     private bool _isApiOnlyServer;
 
     /// <summary>Records the limits that apply when the first API port is added.</summary>
-    public void CaptureInitial(KestrelServerLimits limits) => _initialLimits ??= KestrelLimitsSnapshot.Of(limits);
+    public void CaptureInitialLimits(KestrelServerLimits limits) => _initialLimits ??= KestrelLimitsSnapshot.Of(limits);
 
     /// <summary>
     /// Lifts the server-wide limits, for a server that has only API ports. A limit that was changed after the first port was added is kept.
     /// </summary>
     public void RelaxServerLimits(KestrelServerLimits limits)
     {
-        (KestrelLimitsSnapshot before, KestrelLimitsSnapshot current) = (_initialLimits!, KestrelLimitsSnapshot.Of(limits));
+        (KestrelLimitsSnapshot initialLimits, KestrelLimitsSnapshot currentLimits) = (_initialLimits!, KestrelLimitsSnapshot.Of(limits));
         _isApiOnlyServer = true;
-        RelaxLimits(limits, admission);
-        if (current.StreamsMax != before.StreamsMax)
-            limits.Http2.MaxStreamsPerConnection = current.StreamsMax;
-        if (current.KeepAliveTimeout != before.KeepAliveTimeout)
-            limits.KeepAliveTimeout = current.KeepAliveTimeout;
-        if (current.BodyBytes != before.BodyBytes)
-            limits.MaxRequestBodySize = current.BodyBytes;
-        if (current.BodyRate != before.BodyRate)
-            limits.MinRequestBodyDataRate = current.BodyRate;
-        if (current.ResponseRate != before.ResponseRate)
-            limits.MinResponseDataRate = current.ResponseRate;
+        RelaxLimits(limits, memoryLimiter);
+        if (currentLimits.StreamsMax != initialLimits.StreamsMax)
+            limits.Http2.MaxStreamsPerConnection = currentLimits.StreamsMax;
+        if (currentLimits.KeepAliveTimeout != initialLimits.KeepAliveTimeout)
+            limits.KeepAliveTimeout = currentLimits.KeepAliveTimeout;
+        if (currentLimits.BodyBytes != initialLimits.BodyBytes)
+            limits.MaxRequestBodySize = currentLimits.BodyBytes;
+        if (currentLimits.BodyRate != initialLimits.BodyRate)
+            limits.MinRequestBodyDataRate = currentLimits.BodyRate;
+        if (currentLimits.ResponseRate != initialLimits.ResponseRate)
+            limits.MinResponseDataRate = currentLimits.ResponseRate;
     }
 
     /// <summary>The last connection middleware of an API port. Kestrel calls it once, when it binds the port.</summary>
-    public ConnectionDelegate RelaxPortLimits(ConnectionDelegate http)
+    public ConnectionDelegate RelaxPortLimits(ConnectionDelegate httpHandler)
     {
         if (_isApiOnlyServer)
-            return http;
-        object? context = CloneField(http.Target, "ServiceContext");
+            return httpHandler;
+        object? context = CloneField(httpHandler.Target, "ServiceContext");
         object? limits = CloneField(CloneField(context, nameof(KestrelServerOptions)), nameof(KestrelServerLimits));
         if (CloneField(limits, nameof(Http2Limits)) is null)
             ApiLog.LimitsKept(logger);
         else
-            RelaxLimits((KestrelServerLimits)limits!, admission);
-        return http;
+            RelaxLimits((KestrelServerLimits)limits!, memoryLimiter);
+        return httpHandler;
     }
 
-    public static void RelaxLimits(KestrelServerLimits limits, RequestMemoryLimiter? admission)
+    public static void RelaxLimits(KestrelServerLimits limits, RequestMemoryLimiter? memoryLimiter)
     {
         limits.Http2.MaxStreamsPerConnection = int.MaxValue;
         limits.KeepAliveTimeout = IdleTimeout;
         limits.MaxRequestBodySize = null;
         limits.MinRequestBodyDataRate = null;
         limits.MinResponseDataRate = null;
-        admission?.ApplyLimits(limits.Http2);
+        memoryLimiter?.ApplyLimits(limits.Http2);
     }
 
     // Replaces the owner's field of the given type with a shallow copy. Returns the copy, or null if there is no such field.
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that was trimmed is reported in the log.")]
-    private static object? CloneField(object? owner, string type)
+    private static object? CloneField(object? owner, string typeName)
     {
-        FieldInfo? field = owner?.GetType().GetFields(InstanceMemberFlags).FirstOrDefault(field => field.FieldType.Name == type);
-        if (field?.GetValue(owner) is not { } shared)
+        FieldInfo? field = owner?.GetType().GetFields(InstanceMemberFlags).FirstOrDefault(field => field.FieldType.Name == typeName);
+        if (field?.GetValue(owner) is not { } sharedValue)
             return null;
-        object copy = typeof(object).GetMethod(nameof(MemberwiseClone), InstanceMemberFlags)!.Invoke(shared, null)!;
+        object copy = typeof(object).GetMethod(nameof(MemberwiseClone), InstanceMemberFlags)!.Invoke(sharedValue, null)!;
         field.SetValue(owner, copy);
         return copy;
     }

@@ -40,8 +40,8 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
 
     private void ListenWithoutTls(EndPoint address)
     {
-        SharedPortListenerFactory ports = services.GetRequiredService<SharedPortListenerFactory>();
-        kestrel.Listen(ports.Add(address, PortProtocol.Http1), listen =>
+        SharedPortListenerFactory listenerFactory = services.GetRequiredService<SharedPortListenerFactory>();
+        kestrel.Listen(listenerFactory.Add(address, PortProtocol.Http1), listen =>
         {
             // This endpoint also receives the TLS connections. If the application's endpoint defaults enable TLS, those connections negotiate
             // HTTP/1.1 or HTTP/2.
@@ -51,7 +51,7 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
                 listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
             listen.Use(RelaxLimitsMiddleware);
         });
-        kestrel.Listen(ports.Add(address, PortProtocol.Http2), listen =>
+        kestrel.Listen(listenerFactory.Add(address, PortProtocol.Http2), listen =>
         {
             listen.Protocols = HttpProtocols.Http2;
             listen.Use(next => connection => DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
@@ -61,7 +61,7 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
 
     private void ListenWithTls(EndPoint address, EtcdTls tls)
     {
-        ServerCertificateProvider certificates =
+        ServerCertificateProvider certificateProvider =
             new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
         if (tls.TrustedRootsFile is not null)
             services.GetService<UnprotectedApiWarningService>()?.RequiresCertificates = true;
@@ -75,9 +75,9 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
             }
             listen.UseHttps(new TlsHandshakeCallbackOptions
             {
-                OnConnection = context => ValueTask.FromResult(RestrictProtocols(certificates.GetTlsOptions(context.Connection), services)),
+                OnConnection = context => ValueTask.FromResult(RestrictProtocols(certificateProvider.GetTlsOptions(context.Connection), services)),
             });
-            listen.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificates.CreateMonitorMiddleware);
+            listen.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificateProvider.CreateMonitorMiddleware);
             listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
         });
     }

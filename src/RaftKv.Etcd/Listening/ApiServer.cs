@@ -19,7 +19,7 @@ internal sealed record ApiAddress(EndPoint EndPoint, EtcdTls? Tls);
 /// A second Kestrel server in an application, only for the API. Kestrel has one set of limits and addresses per server, so a second server gives the
 /// API its own without using Kestrel's private members. Requests use the application's services.
 /// </summary>
-internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRouteBuilder> map) : IHostedService, IDisposable
+internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRouteBuilder> mapEndpoints) : IHostedService, IDisposable
 {
     private WebApplication? _server;
 
@@ -29,9 +29,9 @@ internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRoute
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
-            ApiPortBinder ports = ApiPortBinder.ForDedicatedServer(kestrel, services);
+            ApiPortBinder portBinder = ApiPortBinder.ForDedicatedServer(kestrel, services);
             foreach (ApiAddress address in services.GetServices<ApiAddress>())
-                ports.Listen(address.EndPoint, address.Tls);
+                portBinder.Listen(address.EndPoint, address.Tls);
         });
         builder.Services.AddSingleton(services.GetRequiredService<ILoggerFactory>())
             .AddSingleton<IConnectionListenerFactory>(services.GetRequiredService<SharedPortListenerFactory>())
@@ -49,12 +49,12 @@ internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRoute
     // Adds the middleware that WebApplication adds automatically. Without it, a fallback policy would seem to protect the API, but would not.
     private RequestDelegate BuildPipeline()
     {
-        IServiceProviderIsService registered = services.GetRequiredService<IServiceProviderIsService>();
-        IApplicationBuilder api = new ApplicationBuilder(services).UseRouting();
-        if (registered.IsService(typeof(IAuthenticationSchemeProvider)))
-            api.UseAuthentication();
-        if (registered.IsService(typeof(IAuthorizationHandlerProvider)))
-            api.UseAuthorization();
-        return api.UseEndpoints(map).Build();
+        IServiceProviderIsService serviceChecker = services.GetRequiredService<IServiceProviderIsService>();
+        IApplicationBuilder apiPipeline = new ApplicationBuilder(services).UseRouting();
+        if (serviceChecker.IsService(typeof(IAuthenticationSchemeProvider)))
+            apiPipeline.UseAuthentication();
+        if (serviceChecker.IsService(typeof(IAuthorizationHandlerProvider)))
+            apiPipeline.UseAuthorization();
+        return apiPipeline.UseEndpoints(mapEndpoints).Build();
     }
 }

@@ -63,9 +63,9 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
             return null;
         try
         {
-            EndPoint[] all = [.. EndpointsInCode(kestrel).Select(listen => listen.EndPoint)];
-            return all.All(endPoint => endPoint is SharedPortEndPoint)
-                ? [.. all.Select(endPoint => ((SharedPortEndPoint)endPoint).Port.Address)]
+            EndPoint[] listenEndPoints = [.. EndpointsInCode(kestrel).Select(listenOptions => listenOptions.EndPoint)];
+            return listenEndPoints.All(endPoint => endPoint is SharedPortEndPoint)
+                ? [.. listenEndPoints.Select(endPoint => ((SharedPortEndPoint)endPoint).Listener.Address)]
                 : null;
         }
         catch (MissingMemberException)
@@ -91,15 +91,15 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
             throw new InvalidOperationException(
                 $"The application cannot listen at {url}: an address must begin with http or https, and must have no path.");
         }
-        void TagConnections(ListenOptions listen)
+        void TagConnections(ListenOptions listenOptions)
         {
-            listen.Use(next => connection =>
+            listenOptions.Use(next => connection =>
             {
                 connection.Features.Set(this);
                 return next(connection);
             });
-            if (isSecure && !KestrelTlsDetector.IsTlsEnabled(listen))
-                listen.UseHttps();
+            if (isSecure && !KestrelTlsDetector.IsTlsEnabled(listenOptions))
+                listenOptions.UseHttps();
         }
         _isListening = true;
         if (url.IsUnixPipe)

@@ -49,10 +49,10 @@ internal static class AuthorityHeaderRewriter
 
     private static bool RepairPlain(Span<byte> host)
     {
-        int end = host.StartsWith("http://"u8) ? 4 : host.StartsWith("https://"u8) ? 5 : 0;
-        if (end == 0)
+        int schemeLength = host.StartsWith("http://"u8) ? 4 : host.StartsWith("https://"u8) ? 5 : 0;
+        if (schemeLength == 0)
             return false;
-        "x--"u8.CopyTo(host[end..]);
+        "x--"u8.CopyTo(host[schemeLength..]);
         return true;
     }
 
@@ -60,10 +60,13 @@ internal static class AuthorityHeaderRewriter
     {
         if (host.Length < sizeof(ulong))
             return false;
-        ulong beginning = BinaryPrimitives.ReadUInt64BigEndian(host);
-        ulong xorMask = (beginning >> (64 - HttpCodeBitCount)) == HttpHuffmanCode ? (HttpHuffmanCode ^ HttpReplacementCode) << (64 - HttpCodeBitCount)
-            : (beginning >> (64 - HttpsCodeBitCount)) == HttpsHuffmanCode ? (HttpsHuffmanCode ^ HttpsReplacementCode) << (64 - HttpsCodeBitCount) : 0;
-        BinaryPrimitives.WriteUInt64BigEndian(host, beginning ^ xorMask);
+        ulong leadingBits = BinaryPrimitives.ReadUInt64BigEndian(host);
+        ulong xorMask = (leadingBits >> (64 - HttpCodeBitCount)) == HttpHuffmanCode
+            ? (HttpHuffmanCode ^ HttpReplacementCode) << (64 - HttpCodeBitCount)
+            : (leadingBits >> (64 - HttpsCodeBitCount)) == HttpsHuffmanCode
+                ? (HttpsHuffmanCode ^ HttpsReplacementCode) << (64 - HttpsCodeBitCount)
+                : 0;
+        BinaryPrimitives.WriteUInt64BigEndian(host, leadingBits ^ xorMask);
         return xorMask != 0;
     }
 
@@ -91,9 +94,9 @@ internal static class AuthorityHeaderRewriter
             return number;
         for (int shift = 0; shift <= 14 && offset < block.Length; shift += 7)
         {
-            byte next = block[offset++];
-            number += (next & 0x7F) << shift;
-            if (next < 0x80)
+            byte nextByte = block[offset++];
+            number += (nextByte & 0x7F) << shift;
+            if (nextByte < 0x80)
                 return number;
         }
         return -1;

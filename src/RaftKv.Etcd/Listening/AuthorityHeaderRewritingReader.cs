@@ -30,17 +30,17 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
     {
         while (true)
         {
-            ReadResult read = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
-            if (TryForward(read, out ReadResult forwarded))
-                return forwarded;
+            ReadResult readResult = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
+            if (TryForward(readResult, out ReadResult forwardedResult))
+                return forwardedResult;
         }
     }
 
     public override bool TryRead(out ReadResult result)
     {
-        while (inner.TryRead(out ReadResult read))
+        while (inner.TryRead(out ReadResult readResult))
         {
-            if (TryForward(read, out result))
+            if (TryForward(readResult, out result))
                 return true;
         }
         result = default;
@@ -63,22 +63,22 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
     public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
 
     // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
-    private bool TryForward(ReadResult read, out ReadResult forwarded)
+    private bool TryForward(ReadResult readResult, out ReadResult forwardedResult)
     {
-        forwarded = read;
+        forwardedResult = readResult;
         if (_isPassThrough)
             return true;
-        InspectFrames(read.Buffer);
-        if (_isPassThrough || read.IsCompleted || read.IsCanceled)
+        InspectFrames(readResult.Buffer);
+        if (_isPassThrough || readResult.IsCompleted || readResult.IsCanceled)
         {
-            _returnedBuffer = read.Buffer;
+            _returnedBuffer = readResult.Buffer;
             return true;
         }
-        _returnedBuffer = read.Buffer.Slice(0, Math.Min(_inspectedBytes, read.Buffer.Length));
-        forwarded = new ReadResult(_returnedBuffer, read.IsCanceled, read.IsCompleted);
+        _returnedBuffer = readResult.Buffer.Slice(0, Math.Min(_inspectedBytes, readResult.Buffer.Length));
+        forwardedResult = new ReadResult(_returnedBuffer, readResult.IsCanceled, readResult.IsCompleted);
         if (!_returnedBuffer.IsEmpty)
             return true;
-        inner.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        inner.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.End);
         return false;
     }
 
@@ -113,17 +113,17 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
 
     private static bool TryRepair(ReadOnlySequence<byte> frame, byte flags)
     {
-        int start = ((flags & PaddedFlag) != 0 ? 1 : 0) + ((flags & PriorityFlag) != 0 ? 5 : 0);
-        if (start > frame.Length)
+        int blockOffset = ((flags & PaddedFlag) != 0 ? 1 : 0) + ((flags & PriorityFlag) != 0 ? 5 : 0);
+        if (blockOffset > frame.Length)
             return false;
-        byte[] block = frame.Slice(start).ToArray();
-        if (!AuthorityHeaderRewriter.TryRepair(block))
+        byte[] headerBlock = frame.Slice(blockOffset).ToArray();
+        if (!AuthorityHeaderRewriter.TryRepair(headerBlock))
             return false;
         // Writing in place is safe: only this connection uses the buffers, and nothing else has read them yet.
         int offset = 0;
-        foreach (ReadOnlyMemory<byte> part in frame.Slice(start))
+        foreach (ReadOnlyMemory<byte> part in frame.Slice(blockOffset))
         {
-            block.AsSpan(offset, part.Length).CopyTo(MemoryMarshal.AsMemory(part).Span);
+            headerBlock.AsSpan(offset, part.Length).CopyTo(MemoryMarshal.AsMemory(part).Span);
             offset += part.Length;
         }
         return true;

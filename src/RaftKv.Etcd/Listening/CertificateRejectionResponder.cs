@@ -43,15 +43,15 @@ internal sealed class CertificateRejectionResponder
             // Drain the input. Closing a socket with unread bytes resets the connection, which discards the response.
             while (true)
             {
-                ReadResult read = await client.Input.ReadAsync(timeout.Token).ConfigureAwait(false);
-                if (!hasResponded && BuildResponse(read.Buffer.ToArray(), $"tls: the server refuses this client: {reason}") is { } response)
+                ReadResult readResult = await client.Input.ReadAsync(timeout.Token).ConfigureAwait(false);
+                if (!hasResponded && BuildResponse(readResult.Buffer.ToArray(), $"tls: the server refuses this client: {reason}") is { } response)
                 {
                     await client.Output.WriteAsync(response, timeout.Token).ConfigureAwait(false);
                     hasResponded = true;
                 }
-                bool isLast = read.IsCompleted || (!hasResponded && read.Buffer.Length > RequestBytesMax);
-                client.Input.AdvanceTo(hasResponded ? read.Buffer.End : read.Buffer.Start, read.Buffer.End);
-                if (isLast)
+                bool isLastRead = readResult.IsCompleted || (!hasResponded && readResult.Buffer.Length > RequestBytesMax);
+                client.Input.AdvanceTo(hasResponded ? readResult.Buffer.End : readResult.Buffer.Start, readResult.Buffer.End);
+                if (isLastRead)
                     return;
             }
         }
@@ -111,8 +111,10 @@ internal sealed class CertificateRejectionResponder
     {
         const int PrefixMax = 127;
         List<byte> bytes = [(byte)Math.Min(text.Length, PrefixMax)];
-        for (int rest = text.Length - PrefixMax; rest >= 0; rest = rest > PrefixMax ? rest >> 7 : -1)
-            bytes.Add((byte)(rest > PrefixMax ? rest | 128 : rest));
+        for (int remainingLength = text.Length - PrefixMax; remainingLength >= 0; remainingLength = remainingLength > PrefixMax
+            ? remainingLength >> 7
+            : -1)
+            bytes.Add((byte)(remainingLength > PrefixMax ? remainingLength | 128 : remainingLength));
         return [.. bytes, .. Encoding.ASCII.GetBytes(text)];
     }
 }

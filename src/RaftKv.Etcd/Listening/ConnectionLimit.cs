@@ -11,28 +11,28 @@ namespace RaftKv.Etcd.Listening;
 internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<ConnectionLimit> logger, TimeProvider time)
 {
     // Each port accepts this many connections regardless of the limit, so that probes on a separate port still get through.
-    private const int GuaranteedPerPort = 16;
+    private const int GuaranteedConnectionsPerPort = 16;
 
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<ConnectionContext, (object Port, LinkedListNode<ConnectionContext> IdleNode)> _openConnections = [];
     private readonly Dictionary<object, int> _countByPort = [];
-    private readonly LinkedList<ConnectionContext> _idle = [];
+    private readonly LinkedList<ConnectionContext> _idleConnections = [];
     private long? _warnedAt;
 
     /// <summary>Counts a connection until it is closed.</summary>
     /// <returns>The connection to close, which may be the new one, or null if the limit is not exceeded.</returns>
     public ConnectionContext? Admit(ConnectionContext connection, object port)
     {
-        ConnectionContext? evicted = null;
+        ConnectionContext? evictedConnection = null;
         lock (_lock)
         {
-            _openConnections.Add(connection, (port, _idle.AddLast(connection)));
-            int portCount = _countByPort[port] = _countByPort.GetValueOrDefault(port) + 1;
-            if (_openConnections.Count > options.Value.ConnectionsMax && portCount > GuaranteedPerPort)
-                Remove(evicted = _idle.First!.Value);
-            if (evicted is not null && (_warnedAt is not { } lastWarnedAt || time.GetElapsedTime(lastWarnedAt) > WarningInterval))
+            _openConnections.Add(connection, (port, _idleConnections.AddLast(connection)));
+            int portConnectionCount = _countByPort[port] = _countByPort.GetValueOrDefault(port) + 1;
+            if (_openConnections.Count > options.Value.ConnectionsMax && portConnectionCount > GuaranteedConnectionsPerPort)
+                Remove(evictedConnection = _idleConnections.First!.Value);
+            if (evictedConnection is not null && (_warnedAt is not { } lastWarnedAt || time.GetElapsedTime(lastWarnedAt) > WarningInterval))
             {
                 _warnedAt = time.GetTimestamp();
                 ApiLog.ConnectionsLimited(logger, options.Value.ConnectionsMax);
@@ -43,7 +43,7 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
             lock (_lock)
                 Remove(connection);
         });
-        return evicted;
+        return evictedConnection;
     }
 
     /// <summary>Records that a client has sent its first bytes.</summary>
@@ -53,7 +53,7 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
         {
             if (_openConnections.TryGetValue(connection, out (object Port, LinkedListNode<ConnectionContext> IdleNode) entry)
                 && entry.IdleNode.List is not null)
-                _idle.Remove(entry.IdleNode);
+                _idleConnections.Remove(entry.IdleNode);
         }
     }
 
@@ -63,6 +63,6 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
             return;
         _countByPort[entry.Port]--;
         if (entry.IdleNode.List is not null)
-            _idle.Remove(entry.IdleNode);
+            _idleConnections.Remove(entry.IdleNode);
     }
 }

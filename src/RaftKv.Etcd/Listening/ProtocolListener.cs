@@ -5,31 +5,31 @@ using Microsoft.AspNetCore.Connections;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>Gives Kestrel the connections of one protocol on a shared port.</summary>
-internal sealed class ProtocolListener(SharedPortListener port) : IConnectionListener
+internal sealed class ProtocolListener(SharedPortListener portListener) : IConnectionListener
 {
     private const int PendingConnectionsMax = 512;
 
     // When the queue is full, SharedPortListener waits before it adds more connections. Kestrel drains the queue as fast as it can.
-    private readonly Channel<ConnectionContext> _pending = Channel.CreateBounded<ConnectionContext>(PendingConnectionsMax);
+    private readonly Channel<ConnectionContext> _pendingConnections = Channel.CreateBounded<ConnectionContext>(PendingConnectionsMax);
 
-    public EndPoint EndPoint => port.Address;
+    public EndPoint EndPoint => portListener.Address;
 
     public ValueTask EnqueueAsync(ConnectionContext connection, CancellationToken cancellationToken) =>
-        _pending.Writer.WriteAsync(connection, cancellationToken);
+        _pendingConnections.Writer.WriteAsync(connection, cancellationToken);
 
-    public void Complete() => _pending.Writer.TryComplete();
+    public void Complete() => _pendingConnections.Writer.TryComplete();
 
     public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
     {
-        while (await _pending.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+        while (await _pendingConnections.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
         {
-            if (_pending.Reader.TryRead(out ConnectionContext? connection))
+            if (_pendingConnections.Reader.TryRead(out ConnectionContext? connection))
                 return connection;
         }
         return null;
     }
 
-    public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => port.UnbindAsync(cancellationToken);
+    public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => portListener.UnbindAsync(cancellationToken);
 
-    public ValueTask DisposeAsync() => port.DisposeAsync();
+    public ValueTask DisposeAsync() => portListener.DisposeAsync();
 }

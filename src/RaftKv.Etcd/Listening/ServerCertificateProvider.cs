@@ -20,12 +20,12 @@ internal sealed class ServerCertificateProvider
     private readonly ILogger _logger;
     private readonly Lock _lock = new();
     private readonly CertificateMonitor _monitor = new();
-    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _current;
-    private string _fingerprint;
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _currentCertificates;
+    private string _filesFingerprint;
     private string? _lastReloadError;
     private string? _lastCheckError;
     private ITimer? _timer;
-    private int _monitoredCount;
+    private int _monitoredConnectionCount;
 
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="CryptographicException">A file has the wrong content, or the certificate and the key do not match.</exception>
@@ -34,10 +34,10 @@ internal sealed class ServerCertificateProvider
         (_files, _time, _logger) = (files, time, logger);
         SecretFileValidator.RequireExists("The certificate file", files.CertificateFile);
         SecretFileValidator.RequireExists("The key file", files.KeyFile);
-        if (files.TrustedRootsFile is { } roots)
-            SecretFileValidator.RequireExists("The file of trusted roots", roots);
-        _fingerprint = FingerprintFiles();
-        _current = Read();
+        if (files.TrustedRootsFile is { } trustedRootsFile)
+            SecretFileValidator.RequireExists("The file of trusted roots", trustedRootsFile);
+        _filesFingerprint = FingerprintFiles();
+        _currentCertificates = ReadCertificates();
     }
 
     /// <summary>
@@ -47,7 +47,7 @@ internal sealed class ServerCertificateProvider
     [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and CertificateRefusal goes by it.")]
     public SslServerAuthenticationOptions GetTlsOptions(ConnectionContext connection)
     {
-        (SslStreamCertificateContext serverCertificate, X509ChainPolicy? trust) = GetOrReload();
+        (SslStreamCertificateContext serverCertificate, X509ChainPolicy? trustPolicy) = GetOrReload();
         SslServerAuthenticationOptions options = new()
         {
             ServerCertificateContext = serverCertificate,
@@ -55,17 +55,17 @@ internal sealed class ServerCertificateProvider
             EnabledSslProtocols = _files.Policy.Protocols,
             CipherSuitesPolicy = _files.Policy.CipherSuites,
         };
-        if (trust is null)
+        if (trustPolicy is null)
             return options;
         // Disable session resumption, because the certificate may have been revoked since the client's last session.
-        (options.ClientCertificateRequired, options.CertificateChainPolicy, options.AllowTlsResume) = (true, trust, false);
-        CertificateRejectionResponder rejection = new() { Reason = "its certificate was not examined" };
-        connection.Features.Set(rejection);
+        (options.ClientCertificateRequired, options.CertificateChainPolicy, options.AllowTlsResume) = (true, trustPolicy, false);
+        CertificateRejectionResponder rejectionResponder = new() { Reason = "its certificate was not examined" };
+        connection.Features.Set(rejectionResponder);
         options.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
         {
-            rejection.Reason = CertificateUtilities.FindTrustError(certificate, chain, errors)
+            rejectionResponder.Reason = CertificateUtilities.FindTrustError(certificate, chain, errors)
                 ?? _files.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
-            if (rejection.Reason is { } refusal)
+            if (rejectionResponder.Reason is { } refusal)
                 ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
             else
                 connection.Features.Set(new CertificateMonitor.VerifiedChain(chain!, wasDialed: false, needsAnchor: true));
@@ -100,14 +100,14 @@ internal sealed class ServerCertificateProvider
     }
 
     // The timer exists only while connections are open, so it ends with the server.
-    private void AdjustMonitoredCount(int change)
+    private void AdjustMonitoredCount(int delta)
     {
         lock (_lock)
         {
-            _monitoredCount += change;
-            if (_monitoredCount > 0)
+            _monitoredConnectionCount += delta;
+            if (_monitoredConnectionCount > 0)
             {
-                _timer ??= _time.CreateTimer(_ => CheckConnections(), null, CertificateMonitor.Interval, CertificateMonitor.Interval);
+                _timer ??= _time.CreateTimer(_ => CheckConnections(), null, CertificateMonitor.CheckInterval, CertificateMonitor.CheckInterval);
                 return;
             }
             _timer?.Dispose();
@@ -120,8 +120,8 @@ internal sealed class ServerCertificateProvider
     {
         try
         {
-            X509Certificate2Collection trusted = GetOrReload().Trust!.CustomTrustStore;
-            _monitor.CloseUntrustedConnections(trusted, trusted, _files.Policy);
+            X509Certificate2Collection trustedRoots = GetOrReload().Trust!.CustomTrustStore;
+            _monitor.CloseUntrustedConnections(trustedRoots, trustedRoots, _files.Policy);
             _lastCheckError = null;
         }
         catch (Exception e)
@@ -139,10 +139,11 @@ internal sealed class ServerCertificateProvider
             try
             {
                 string fingerprint = FingerprintFiles();
-                if (fingerprint != _fingerprint)
+                if (fingerprint != _filesFingerprint)
                 {
-                    (_current, _fingerprint) = (Read(), fingerprint);
-                    string summary = CertificateUtilities.Summarize(_current.Own.TargetCertificate, _current.Trust?.CustomTrustStore);
+                    (_currentCertificates, _filesFingerprint) = (ReadCertificates(), fingerprint);
+                    string summary = CertificateUtilities.Summarize(
+                        _currentCertificates.Own.TargetCertificate, _currentCertificates.Trust?.CustomTrustStore);
                     NodeLog.CertificatesReloaded(_logger, _files.CertificateFile, summary);
                 }
                 _lastReloadError = null;
@@ -153,19 +154,21 @@ internal sealed class ServerCertificateProvider
                     ApiLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
                 _lastReloadError = e.Message;
             }
-            return _current;
+            return _currentCertificates;
         }
     }
 
     private string FingerprintFiles() => CertificateUtilities.HashFiles(_files.CertificateFile, _files.KeyFile, _files.TrustedRootsFile);
 
-    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) Read()
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) ReadCertificates()
     {
         (X509Certificate2 serverCertificate, X509Certificate2Collection intermediates) = CertificateUtilities.ReadWithKey(
             _files.CertificateFile, _files.KeyFile);
         if (serverCertificate.NotAfter < _time.GetUtcNow())
             ApiLog.CertificateExpired(_logger, _files.CertificateFile, serverCertificate.NotAfter.ToUniversalTime());
         return (SslStreamCertificateContext.Create(serverCertificate, intermediates, offline: true),
-            _files.TrustedRootsFile is { } roots ? CertificateUtilities.CreateTrustPolicy(CertificateUtilities.ReadRoots(roots)) : null);
+            _files.TrustedRootsFile is { } trustedRootsFile
+                ? CertificateUtilities.CreateTrustPolicy(CertificateUtilities.ReadRoots(trustedRootsFile))
+                : null);
     }
 }

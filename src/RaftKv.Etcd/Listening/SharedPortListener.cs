@@ -15,7 +15,7 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
     // Kestrel's default keep-alive timeout.
     private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromSeconds(130);
 
-    private readonly Dictionary<PortProtocol, ProtocolListener> _protocols = [];
+    private readonly Dictionary<PortProtocol, ProtocolListener> _listenersByProtocol = [];
     private IConnectionListener? _listener;
     private Task _acceptLoop = Task.CompletedTask;
 
@@ -23,10 +23,10 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
 
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0"u8;
 
-    public bool Serves(PortProtocol protocol) => _protocols.ContainsKey(protocol);
+    public bool Serves(PortProtocol protocol) => _listenersByProtocol.ContainsKey(protocol);
 
     /// <summary>Adds a protocol. Call it before the port is bound.</summary>
-    public void Add(PortProtocol protocol) => _protocols.Add(protocol, new ProtocolListener(this));
+    public void Add(PortProtocol protocol) => _listenersByProtocol.Add(protocol, new ProtocolListener(this));
 
     /// <summary>Binds the port, unless that was done for another of its protocols.</summary>
     public async ValueTask<IConnectionListener> BindAsync(
@@ -37,7 +37,7 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
             _listener = await sockets.BindAsync(address, cancellationToken).ConfigureAwait(false);
             _acceptLoop = AcceptAsync(_listener);
         }
-        return _protocols[protocol];
+        return _listenersByProtocol[protocol];
     }
 
     public async ValueTask UnbindAsync(CancellationToken cancellationToken)
@@ -52,13 +52,13 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
     {
         while (await listener.AcceptAsync().ConfigureAwait(false) is { } connection)
         {
-            ConnectionContext? evicted = limit.Admit(connection, this);
+            ConnectionContext? evictedConnection = limit.Admit(connection, this);
             _ = RouteAsync(connection);
             // This closes the socket immediately. The connection's RouteAsync then disposes of it.
-            evicted?.Abort();
+            evictedConnection?.Abort();
         }
-        foreach (ProtocolListener protocol in _protocols.Values)
-            protocol.Complete();
+        foreach (ProtocolListener protocolListener in _listenersByProtocol.Values)
+            protocolListener.Complete();
     }
 
     // Runs concurrently with the accept loop, so a client that sends nothing blocks no other client.
@@ -70,8 +70,8 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
             PortProtocol protocol = await ReadProtocolAsync(connection.Transport.Input, timeout.Token).ConfigureAwait(false);
             limit.MarkActive(connection);
             // If the port does not serve the client's protocol, another protocol's handler rejects the client.
-            ProtocolListener listener = _protocols.GetValueOrDefault(protocol)
-                ?? _protocols[protocol == PortProtocol.Tls ? PortProtocol.Http1 : PortProtocol.Tls];
+            ProtocolListener listener = _listenersByProtocol.GetValueOrDefault(protocol)
+                ?? _listenersByProtocol[protocol == PortProtocol.Tls ? PortProtocol.Http1 : PortProtocol.Tls];
             await listener.EnqueueAsync(connection, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or ChannelClosedException)
@@ -86,13 +86,15 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
     {
         while (true)
         {
-            ReadResult read = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
-            ReadOnlySequence<byte> buffer = read.Buffer;
-            byte[] first = buffer.Slice(0, Math.Min(buffer.Length, Preface.Length)).ToArray();
-            bool isDecided = !Preface.StartsWith(first) || first.Length == Preface.Length || read.IsCompleted;
-            input.AdvanceTo(buffer.Start, isDecided ? buffer.Start : buffer.End);
-            if (isDecided)
-                return first is [TlsHandshakeByte, ..] ? PortProtocol.Tls : Preface.SequenceEqual(first) ? PortProtocol.Http2 : PortProtocol.Http1;
+            ReadResult readResult = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
+            ReadOnlySequence<byte> buffer = readResult.Buffer;
+            byte[] firstBytes = buffer.Slice(0, Math.Min(buffer.Length, Preface.Length)).ToArray();
+            bool isProtocolKnown = !Preface.StartsWith(firstBytes) || firstBytes.Length == Preface.Length || readResult.IsCompleted;
+            input.AdvanceTo(buffer.Start, isProtocolKnown ? buffer.Start : buffer.End);
+            if (isProtocolKnown)
+                return firstBytes is [TlsHandshakeByte, ..]
+                    ? PortProtocol.Tls
+                    : Preface.SequenceEqual(firstBytes) ? PortProtocol.Http2 : PortProtocol.Http1;
         }
     }
 }

@@ -10,8 +10,8 @@ namespace RaftKv.Etcd.Listening;
 internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions> options, ILoggerFactory loggers, ConnectionLimit limit)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
-    private readonly SocketTransportFactory _sockets = new(options, loggers);
-    private readonly List<SharedPortListener> _ports = [];
+    private readonly SocketTransportFactory _socketTransport = new(options, loggers);
+    private readonly List<SharedPortListener> _listeners = [];
 
     /// <summary>
     /// Returns the endpoint on which Kestrel listens for a protocol. Adding a protocol twice at one address makes binding fail with "address in use".
@@ -19,18 +19,18 @@ internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions>
     public SharedPortEndPoint Add(EndPoint address, PortProtocol protocol)
     {
         bool isAnyPort = address is IPEndPoint { Port: 0 };
-        SharedPortListener? port = _ports.FindLast(port => port.Address.Equals(address) && !port.Serves(protocol));
-        if (port is null || (isAnyPort && protocol != PortProtocol.Http2))
-            _ports.Add(port = new SharedPortListener(address, limit));
-        port.Add(protocol);
-        return new SharedPortEndPoint(port, protocol);
+        SharedPortListener? listener = _listeners.FindLast(listener => listener.Address.Equals(address) && !listener.Serves(protocol));
+        if (listener is null || (isAnyPort && protocol != PortProtocol.Http2))
+            _listeners.Add(listener = new SharedPortListener(address, limit));
+        listener.Add(protocol);
+        return new SharedPortEndPoint(listener, protocol);
     }
 
     public bool CanBind(EndPoint endpoint) => endpoint is SharedPortEndPoint;
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
-        SharedPortEndPoint shared = (SharedPortEndPoint)endpoint;
-        return shared.Port.BindAsync(_sockets, shared.Protocol, cancellationToken);
+        SharedPortEndPoint sharedEndPoint = (SharedPortEndPoint)endpoint;
+        return sharedEndPoint.Listener.BindAsync(_socketTransport, sharedEndPoint.Protocol, cancellationToken);
     }
 }

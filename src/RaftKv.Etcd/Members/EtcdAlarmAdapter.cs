@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Members;
 internal sealed class EtcdAlarmAdapter(KeyValueStore store, MemberRegistry members)
 {
     /// <summary>The active alarms, from local state.</summary>
-    public IEnumerable<AlarmMember> Current => store.Alarms.Current.Select(Describe);
+    public IEnumerable<AlarmMember> ActiveAlarms => store.Alarms.Current.Select(Describe);
 
     /// <summary>Lists the active alarms with a linearizable read.</summary>
     public async Task<IEnumerable<AlarmMember>> ListAsync(CancellationToken cancellationToken) =>
@@ -15,20 +15,20 @@ internal sealed class EtcdAlarmAdapter(KeyValueStore store, MemberRegistry membe
 
     /// <summary>Raises an alarm.</summary>
     /// <returns>The alarm.</returns>
-    public async Task<AlarmMember> RaiseAsync(ulong member, AlarmType type, CancellationToken cancellationToken)
+    public async Task<AlarmMember> RaiseAsync(ulong memberId, AlarmType type, CancellationToken cancellationToken)
     {
-        await store.Alarms.RaiseAsync((AlarmKind)type, EtcdIds.Node(member), cancellationToken).ConfigureAwait(false);
-        return new AlarmMember { MemberID = member, Alarm = type };
+        await store.Alarms.RaiseAsync((AlarmKind)type, EtcdIds.Node(memberId), cancellationToken).ConfigureAwait(false);
+        return new AlarmMember { MemberID = memberId, Alarm = type };
     }
 
     /// <summary>Disarms an alarm.</summary>
     /// <returns>The alarm, or null if it was not active.</returns>
-    public async Task<AlarmMember?> DisarmAsync(ulong member, AlarmType type, CancellationToken cancellationToken)
+    public async Task<AlarmMember?> DisarmAsync(ulong memberId, AlarmType type, CancellationToken cancellationToken)
     {
-        AlarmMember alarm = new() { MemberID = member, Alarm = type };
+        AlarmMember alarm = new() { MemberID = memberId, Alarm = type };
         if (!(await ListAsync(cancellationToken).ConfigureAwait(false)).Contains(alarm))
             return null;
-        await store.Alarms.EndAsync((AlarmKind)type, EtcdIds.Node(member), cancellationToken).ConfigureAwait(false);
+        await store.Alarms.EndAsync((AlarmKind)type, EtcdIds.Node(memberId), cancellationToken).ConfigureAwait(false);
         return alarm;
     }
 

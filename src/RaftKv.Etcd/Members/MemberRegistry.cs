@@ -18,36 +18,36 @@ internal sealed class MemberRegistry
 
     private readonly KeyValueStore _store;
     private readonly EtcdApiOptions _options;
-    private readonly CachedRecord<MemberList> _record;
+    private readonly CachedRecord<MemberList> _memberListRecord;
     private readonly MemberList _initialMembers;
     private readonly NodeId _self;
-    private CachedLocalIds? _cachedIdentity;
+    private CachedLocalIds? _cachedLocalIds;
 
     public MemberRegistry(KeyValueStore store, IOptions<EtcdApiOptions> options)
     {
         (_store, _options, _self) = (store, options.Value, store.Status.NodeId);
-        _record = new CachedRecord<MemberList>(store.Records, RecordName, static bytes => MemberList.Parser.ParseFrom(bytes.Span));
+        _memberListRecord = new CachedRecord<MemberList>(store.Records, RecordName, static bytes => MemberList.Parser.ParseFrom(bytes.Span));
         _initialMembers = new MemberList { ClusterID = _options.ClusterId };
         _initialMembers.Members.AddRange(_options.Members.Select(ToInitialMember));
         if (_initialMembers.Members.All(member => EtcdIds.Node(member.ID) != _self))
             _initialMembers.Members.Add(ApplyLocalAttributes(new Member { ID = (ulong)_self.Value }));
     }
 
-    public ulong ClusterId => LocalIdentity.Cluster;
+    public ulong ClusterId => LocalIds.ClusterId;
 
     /// <summary>This member's etcd ID.</summary>
-    public ulong LocalId => LocalIdentity.Member;
+    public ulong LocalMemberId => LocalIds.MemberId;
 
     // Every response needs the cluster and member IDs, so they are cached until the record changes.
-    private CachedLocalIds LocalIdentity
+    private CachedLocalIds LocalIds
     {
         get
         {
             MemberList list = CurrentList;
-            CachedLocalIds? local = Volatile.Read(ref _cachedIdentity);
-            if (local?.Source != list)
-                Volatile.Write(ref _cachedIdentity, local = new CachedLocalIds(list, list.ClusterID, IdOf(_self)));
-            return local;
+            CachedLocalIds? localIds = Volatile.Read(ref _cachedLocalIds);
+            if (localIds?.Source != list)
+                Volatile.Write(ref _cachedLocalIds, localIds = new CachedLocalIds(list, list.ClusterID, IdOf(_self)));
+            return localIds;
         }
     }
 
@@ -63,7 +63,7 @@ internal sealed class MemberRegistry
             .Select(member => new EtcdMember { Id = member.ID, PeerUrls = [.. member.PeerURLs] })];
     }
 
-    private MemberList CurrentList => _record.ValueOrNull ?? _initialMembers;
+    private MemberList CurrentList => _memberListRecord.ValueOrNull ?? _initialMembers;
 
     /// <summary>Returns a member's etcd ID.</summary>
     public ulong IdOf(NodeId node) => CurrentList.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.ID ?? (ulong)node.Value;
@@ -79,7 +79,7 @@ internal sealed class MemberRegistry
     }
 
     /// <summary>Records this member's name and client URLs, unless the record is already up to date.</summary>
-    public Task PublishAsync(CancellationToken cancellationToken) => ChangeAsync(
+    public Task PublishLocalMemberAsync(CancellationToken cancellationToken) => ChangeAsync(
         list =>
         {
             Member? localMember = list.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == _self);
@@ -98,8 +98,8 @@ internal sealed class MemberRegistry
     public Task RemoveAsync(ulong id, CancellationToken cancellationToken) => ChangeAsync(
         list =>
         {
-            if (list.Members.FirstOrDefault(member => member.ID == id) is { } removed)
-                list.Members.Remove(removed);
+            if (list.Members.FirstOrDefault(member => member.ID == id) is { } removedMember)
+                list.Members.Remove(removedMember);
         },
         cancellationToken);
 
@@ -107,10 +107,10 @@ internal sealed class MemberRegistry
     public Task UpdatePeerUrlsAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellationToken) => ChangeAsync(
         list =>
         {
-            if (list.Members.FirstOrDefault(member => member.ID == id) is not { } moved)
+            if (list.Members.FirstOrDefault(member => member.ID == id) is not { } movedMember)
                 return;
-            moved.PeerURLs.Clear();
-            moved.PeerURLs.AddRange(peerUrls);
+            movedMember.PeerURLs.Clear();
+            movedMember.PeerURLs.AddRange(peerUrls);
         },
         cancellationToken);
 
@@ -128,21 +128,21 @@ internal sealed class MemberRegistry
         }
     }
 
-    private Task ChangeAsync(Action<MemberList> change, CancellationToken cancellationToken) => _record.ChangeAsync(
+    private Task ChangeAsync(Action<MemberList> change, CancellationToken cancellationToken) => _memberListRecord.ChangeAsync(
         bytes =>
         {
             MemberList list = bytes.IsEmpty ? _initialMembers.Clone() : MemberList.Parser.ParseFrom(bytes.Span);
-            MemberList before = list.Clone();
+            MemberList previousList = list.Clone();
             change(list);
-            return list.Equals(before) && !bytes.IsEmpty ? null : list.ToByteArray();
+            return list.Equals(previousList) && !bytes.IsEmpty ? null : list.ToByteArray();
         },
         cancellationToken);
 
     // Describes an initial member. Members other than this one get no name, so they appear as unstarted until they publish their names.
     private Member ToInitialMember(EtcdMember member)
     {
-        Member initial = new() { ID = member.Id, PeerURLs = { member.PeerUrls } };
-        return EtcdIds.Node(member.Id) == _self ? ApplyLocalAttributes(initial) : initial;
+        Member initialMember = new() { ID = member.Id, PeerURLs = { member.PeerUrls } };
+        return EtcdIds.Node(member.Id) == _self ? ApplyLocalAttributes(initialMember) : initialMember;
     }
 
     private Member ApplyLocalAttributes(Member localMember)
@@ -155,11 +155,11 @@ internal sealed class MemberRegistry
 
     private static Member Describe(ClusterMember member, MemberList list)
     {
-        Member described = list.Members.FirstOrDefault(other => EtcdIds.Node(other.ID) == member.NodeId)?.Clone()
+        Member wireMember = list.Members.FirstOrDefault(other => EtcdIds.Node(other.ID) == member.NodeId)?.Clone()
             ?? new Member { ID = (ulong)member.NodeId.Value };
-        described.IsLearner = member.Kind == MemberKind.Learner;
-        return described;
+        wireMember.IsLearner = member.Kind == MemberKind.Learner;
+        return wireMember;
     }
 
-    private sealed record CachedLocalIds(MemberList Source, ulong Cluster, ulong Member);
+    private sealed record CachedLocalIds(MemberList Source, ulong ClusterId, ulong MemberId);
 }

@@ -43,11 +43,11 @@ internal sealed class MemberStartupService(
             // Until it has caught up, a new member does not know whether authentication is enabled.
             if (options.Value.WaitsForCluster && !await RetryAsync(CatchUpAsync, stoppingToken).ConfigureAwait(false))
                 return;
-            Task publishing = RetryAsync(PublishAsync, stoppingToken);
+            Task publishTask = RetryAsync(PublishAsync, stoppingToken);
             // After the timeout, publishing continues in the background. It may need members that have not started yet.
-            await publishing.WaitAsync(PublishWaitMax, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await publishTask.WaitAsync(PublishWaitMax, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _servingStarted.TrySetResult();
-            await publishing.ConfigureAwait(false);
+            await publishTask.ConfigureAwait(false);
         }
         finally
         {
@@ -63,7 +63,7 @@ internal sealed class MemberStartupService(
 
     private async Task PublishAsync(CancellationToken cancellationToken)
     {
-        await members.PublishAsync(cancellationToken).ConfigureAwait(false);
+        await members.PublishLocalMemberAsync(cancellationToken).ConfigureAwait(false);
         await authStore.EnsureSecretAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -79,7 +79,7 @@ internal sealed class MemberStartupService(
             }
             catch (RaftKvException e) when (e.Error is not (RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed))
             {
-                await Task.Delay(backoff.Next(), time, stoppingToken).ConfigureAwait(false);
+                await Task.Delay(backoff.NextDelay(), time, stoppingToken).ConfigureAwait(false);
             }
             catch (Exception e) when (e is RaftKvException or ObjectDisposedException)
             {

@@ -9,19 +9,19 @@ internal sealed class ResponseHeaderFactory(KeyValueStore store, MemberRegistry 
     public ResponseHeader ForRevision(long revision) => new()
     {
         ClusterId = members.ClusterId,
-        MemberId = members.LocalId,
+        MemberId = members.LocalMemberId,
         Revision = revision,
         RaftTerm = (ulong)store.Status.Term.Value,
     };
 
     /// <summary>Creates a header with this member's latest revision.</summary>
-    public ResponseHeader Current()
+    public ResponseHeader ForCurrentRevision()
     {
         KeyValueStoreStatus status = store.Status;
         return new ResponseHeader
         {
             ClusterId = members.ClusterId,
-            MemberId = members.LocalId,
+            MemberId = members.LocalMemberId,
             Revision = status.Revision,
             RaftTerm = (ulong)status.Term.Value,
         };

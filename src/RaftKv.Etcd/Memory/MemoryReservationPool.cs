@@ -20,25 +20,25 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
 
     private readonly Lock _lock = new();
     private readonly HashSet<MemoryReservation> _reservations = [];
-    private readonly LinkedList<Waiter> _waiting = new();
-    private long _used;
+    private readonly LinkedList<Waiter> _waiters = new();
+    private long _usedBytes;
 
     public long BytesMax => bytesMax;
 
-    public long BytesUsed => Volatile.Read(ref _used);
+    public long BytesUsed => Volatile.Read(ref _usedBytes);
 
     /// <summary>Reserves memory without waiting. Returns null if there is not enough, or if other calls are waiting.</summary>
     public MemoryReservation? TryReserve(long bytes)
     {
         lock (_lock)
-            return _waiting.Count == 0 && Fits(bytes) ? Add(bytes) : null;
+            return _waiters.Count == 0 && Fits(bytes) ? AddReservation(bytes) : null;
     }
 
     /// <summary>Accounts for memory that is already allocated, even if that exceeds the pool's size.</summary>
     public MemoryReservation ForceReserve(long bytes)
     {
         lock (_lock)
-            return Add(bytes);
+            return AddReservation(bytes);
     }
 
     /// <summary>Waits for memory and reserves it.</summary>
@@ -52,32 +52,32 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
         LinkedListNode<Waiter> waiter;
         lock (_lock)
         {
-            if (TryReserve(bytes) is { } immediate)
-                return immediate;
-            if (_waiting.Count >= waitersMax)
+            if (TryReserve(bytes) is { } immediateReservation)
+                return immediateReservation;
+            if (_waiters.Count >= waitersMax)
                 return null;
-            waiter = _waiting.AddLast(new Waiter(bytes));
+            waiter = _waiters.AddLast(new Waiter(bytes));
         }
-        Task<MemoryReservation> granted = waiter.Value.Task;
-        for (long start = time.GetTimestamp(); ;)
+        Task<MemoryReservation> grantTask = waiter.Value.Task;
+        for (long startedAt = time.GetTimestamp(); ;)
         {
-            await ((Task)granted).WaitAsync(StallCheckInterval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)grantTask).WaitAsync(StallCheckInterval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             lock (_lock)
             {
-                if (waiter == _waiting.First)
-                    AbortStalled();
+                if (waiter == _waiters.First)
+                    AbortStalledCalls();
                 // An aborted call may release its memory synchronously, which grants this waiter.
                 if (waiter.List is null)
                     break;
-                if (!cancellationToken.IsCancellationRequested && time.GetElapsedTime(start) < timeout)
+                if (!cancellationToken.IsCancellationRequested && time.GetElapsedTime(startedAt) < timeout)
                     continue;
-                _waiting.Remove(waiter);
+                _waiters.Remove(waiter);
                 GrantWaiters();
             }
             cancellationToken.ThrowIfCancellationRequested();
             return null;
         }
-        return await granted.ConfigureAwait(false);
+        return await grantTask.ConfigureAwait(false);
     }
 
     public void SetStallHandler(MemoryReservation reservation, Action? abort)
@@ -90,7 +90,7 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
     {
         lock (_lock)
         {
-            (_used, reservation.Bytes) = (_used + bytes - reservation.Bytes, bytes);
+            (_usedBytes, reservation.Bytes) = (_usedBytes + bytes - reservation.Bytes, bytes);
             GrantWaiters();
         }
     }
@@ -104,27 +104,27 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
         }
     }
 
-    private bool Fits(long bytes) => _used == 0 || _used + bytes <= bytesMax;
+    private bool Fits(long bytes) => _usedBytes == 0 || _usedBytes + bytes <= bytesMax;
 
-    private MemoryReservation Add(long bytes)
+    private MemoryReservation AddReservation(long bytes)
     {
         MemoryReservation reservation = new(this, bytes);
         _reservations.Add(reservation);
-        _used += bytes;
+        _usedBytes += bytes;
         return reservation;
     }
 
     private void GrantWaiters()
     {
-        while (_waiting.First?.Value is { } first && Fits(first.Bytes))
+        while (_waiters.First?.Value is { } firstWaiter && Fits(firstWaiter.Bytes))
         {
-            _waiting.RemoveFirst();
-            first.SetResult(Add(first.Bytes));
+            _waiters.RemoveFirst();
+            firstWaiter.SetResult(AddReservation(firstWaiter.Bytes));
         }
     }
 
     // Must run under the lock. After a call ends, Kestrel reuses its context, so a late abort could hit another call.
-    private void AbortStalled()
+    private void AbortStalledCalls()
     {
         foreach (MemoryReservation reservation in _reservations.Where(HasStalled).ToArray())
         {
@@ -135,8 +135,8 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
     }
 
     private bool HasStalled(MemoryReservation reservation) =>
-        reservation.ClientWait is { } stall
-            && time.GetElapsedTime(stall.Since) > StallTimeoutMin + TimeSpan.FromSeconds((double)reservation.Bytes / ClientBytesPerSecondMin);
+        reservation.ClientWait is { } clientWait
+            && time.GetElapsedTime(clientWait.Since) > StallTimeoutMin + TimeSpan.FromSeconds((double)reservation.Bytes / ClientBytesPerSecondMin);
 
     private sealed class Waiter(long bytes) : TaskCompletionSource<MemoryReservation>(TaskCreationOptions.RunContinuationsAsynchronously)
     {

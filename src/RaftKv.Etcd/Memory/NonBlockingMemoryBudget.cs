@@ -3,15 +3,15 @@ namespace RaftKv.Etcd.Memory;
 /// <summary>A memory budget that never waits, so it needs no lock and no allocation per caller. Thread-safe.</summary>
 internal sealed class NonBlockingMemoryBudget(long bytesMax)
 {
-    private long _used;
+    private long _usedBytes;
 
-    public bool TryTake(long bytes)
+    public bool TryReserve(long bytes)
     {
-        if (Interlocked.Add(ref _used, bytes) <= bytesMax)
+        if (Interlocked.Add(ref _usedBytes, bytes) <= bytesMax)
             return true;
-        Return(bytes);
+        Release(bytes);
         return false;
     }
 
-    public void Return(long bytes) => Interlocked.Add(ref _used, -bytes);
+    public void Release(long bytes) => Interlocked.Add(ref _usedBytes, -bytes);
 }

@@ -66,7 +66,8 @@ internal sealed class RequestMemoryLimiter
     public int WindowBytes { get; }
 
     /// <summary>Records that a call's request has arrived completely, so its client no longer counts as stalled.</summary>
-    public static void MarkReceived(ServerCallContext context) => context.ResolveHttpContext().Features.Get<MemoryReservation>()?.EndClientWait();
+    public static void MarkRequestReceived(ServerCallContext context) =>
+        context.ResolveHttpContext().Features.Get<MemoryReservation>()?.EndClientWait();
 
     /// <summary>Sets the flow control of HTTP/2.</summary>
     public void ApplyLimits(Http2Limits limits)
@@ -87,11 +88,11 @@ internal sealed class RequestMemoryLimiter
     /// <summary>Adds admission control to a gRPC endpoint, if it is a KV method or a session write.</summary>
     public void AddToEndpoint(EndpointBuilder endpoint)
     {
-        if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
+        if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } handler }
             && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
         {
             NonBlockingMemoryBudget smallBudget = BudgetFor(path);
-            endpoint.RequestDelegate = http => ServeGrpcAsync(http, call, smallBudget);
+            endpoint.RequestDelegate = http => ServeGrpcAsync(http, handler, smallBudget);
         }
     }
 
@@ -99,7 +100,7 @@ internal sealed class RequestMemoryLimiter
     public NonBlockingMemoryBudget BudgetFor(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReadBudget : _smallWriteBudget;
 
     /// <summary>Estimates the memory that a gRPC request of the given size needs.</summary>
-    public long CostOf(long bytes) =>
+    public long MemoryCostOf(long bytes) =>
         CallOverheadBytes + (GrpcMemoryFactor * Math.Min(bytes, _requestBytesMax)) + (LeaderMemoryFactor * Math.Min(bytes, WindowBytesMin));
 
     /// <summary>Waits for the memory to read a JSON request.</summary>
@@ -110,24 +111,24 @@ internal sealed class RequestMemoryLimiter
         long bytes = http.Request.ContentLength ?? await PeekLengthAsync(http, JsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
         if (bytes <= CallMemoryLimits.SmallMessageBytesMax)
             return null;
-        long cost = JsonMemoryFactor * Math.Min(bytes, 2L * _requestBytesMax);
-        return await TryReserveAsync(http, cost, CallMemoryLimits.WaitTimeout(http), cancellationToken).ConfigureAwait(false)
+        long costBytes = JsonMemoryFactor * Math.Min(bytes, 2L * _requestBytesMax);
+        return await TryReserveAsync(http, costBytes, CallMemoryLimits.WaitTimeout(http), cancellationToken).ConfigureAwait(false)
             ?? throw EtcdErrorStatus.NoMemory.ToException();
     }
 
-    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call, NonBlockingMemoryBudget smallBudget)
+    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate handler, NonBlockingMemoryBudget smallBudget)
     {
         MemoryReservation? reservation = null;
-        long cost;
+        long costBytes;
         using GrpcDeadline deadline = new(http, _time);
         try
         {
             long bytes = await PeekLengthAsync(http, MessageLength, deadline.ReadToken).ConfigureAwait(false) ?? 0;
-            cost = CostOf(bytes);
-            if (bytes > CallMemoryLimits.SmallMessageBytesMax || !smallBudget.TryTake(cost))
+            costBytes = MemoryCostOf(bytes);
+            if (bytes > CallMemoryLimits.SmallMessageBytesMax || !smallBudget.TryReserve(costBytes))
             {
                 reservation = await TryReserveAsync(
-                    http, cost, CallMemoryLimits.WaitTimeout(deadline.Remaining), deadline.CallToken).ConfigureAwait(false);
+                    http, costBytes, CallMemoryLimits.WaitTimeout(deadline.RemainingTime), deadline.CallToken).ConfigureAwait(false);
                 if (reservation is null)
                 {
                     await RefuseAsync(http, bytes, deadline.ReadToken).ConfigureAwait(false);
@@ -143,12 +144,12 @@ internal sealed class RequestMemoryLimiter
         try
         {
             if (deadline.TryPropagate())
-                await call(http).ConfigureAwait(false);
+                await handler(http).ConfigureAwait(false);
         }
         finally
         {
             if (reservation is null)
-                smallBudget.Return(cost);
+                smallBudget.Release(costBytes);
             reservation?.Dispose();
         }
     }
@@ -159,11 +160,11 @@ internal sealed class RequestMemoryLimiter
         // Drain a body that fits in the window, since the client is sending it anyway. If the response precedes the end of the request, Kestrel keeps
         // the stream for five seconds, and scans all such streams after each read.
         PipeReader body = http.Request.BodyReader;
-        for (long remaining = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; remaining >= 0;)
+        for (long remainingBytes = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; remainingBytes >= 0;)
         {
-            ReadResult read = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
-            remaining = read.IsCompleted || read.IsCanceled ? -1 : remaining - read.Buffer.Length;
-            body.AdvanceTo(read.Buffer.End);
+            ReadResult readResult = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
+            remainingBytes = readResult.IsCompleted || readResult.IsCanceled ? -1 : remainingBytes - readResult.Buffer.Length;
+            body.AdvanceTo(readResult.Buffer.End);
         }
         http.Response.ContentType = "application/grpc";
         http.Response.Headers.GrpcStatus = RefusalCode;
@@ -184,19 +185,19 @@ internal sealed class RequestMemoryLimiter
         PipeReader body = http.Request.BodyReader;
         while (true)
         {
-            ReadResult read = await body.ReadAsync(token).ConfigureAwait(false);
+            ReadResult readResult = await body.ReadAsync(token).ConfigureAwait(false);
             long? length = null;
             try
             {
-                length = lengthOf(read.Buffer);
+                length = lengthOf(readResult.Buffer);
             }
             finally
             {
                 // Leave some bytes unexamined, so that the next read returns immediately.
-                long examined = length is null ? read.Buffer.Length : Math.Min(GrpcHeaderBytes, read.Buffer.Length) - 1;
-                body.AdvanceTo(read.Buffer.Start, read.Buffer.GetPosition(examined));
+                long examinedBytes = length is null ? readResult.Buffer.Length : Math.Min(GrpcHeaderBytes, readResult.Buffer.Length) - 1;
+                body.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.GetPosition(examinedBytes));
             }
-            if (length is not null || read.IsCompleted || read.IsCanceled)
+            if (length is not null || readResult.IsCompleted || readResult.IsCanceled)
                 return length;
         }
     }

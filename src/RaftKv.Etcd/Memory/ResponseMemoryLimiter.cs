@@ -31,7 +31,8 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     public int UnreservedBytesMax => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
 
     /// <summary>Estimates the memory needed to send key-value pairs of the given size.</summary>
-    public static long Cost(ServerCallContext context, long bytes) => bytes * (context is GatewayCallContext ? JsonMemoryFactor : GrpcMemoryFactor);
+    public static long MemoryCostOf(ServerCallContext context, long bytes) =>
+        bytes * (context is GatewayCallContext ? JsonMemoryFactor : GrpcMemoryFactor);
 
     public static long EstimateBytes(KeyValue? pair) => pair is null ? 0 : PairOverheadBytes + pair.Key.Length + pair.Value.Length;
 
@@ -47,7 +48,7 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     {
         if (bytes <= CallMemoryLimits.SmallMessageBytesMax)
             return true;
-        if (Pool.TryReserve(Cost(context, bytes)) is not { } reservation)
+        if (Pool.TryReserve(MemoryCostOf(context, bytes)) is not { } reservation)
             return false;
         AttachToCall(context, reservation);
         return true;
@@ -59,13 +60,13 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     public void ForceReserve(ServerCallContext context, OperationResult result)
     {
         if (EstimateBytes(result) is > CallMemoryLimits.SmallMessageBytesMax and long bytes)
-            AttachToCall(context, Pool.ForceReserve(Cost(context, bytes)));
+            AttachToCall(context, Pool.ForceReserve(MemoryCostOf(context, bytes)));
     }
 
     /// <summary>Waits for the memory to send key-value pairs of the given size.</summary>
     /// <exception cref="RpcException">The wait timed out.</exception>
     public ValueTask<MemoryReservation> ReserveAsync(ServerCallContext context, long bytes) =>
-        Pool.ReserveAsync(Cost(context, bytes), CallMemoryLimits.WaitTimeout(context.ResolveHttpContext()), context.CancellationToken);
+        Pool.ReserveAsync(MemoryCostOf(context, bytes), CallMemoryLimits.WaitTimeout(context.ResolveHttpContext()), context.CancellationToken);
 
     /// <summary>
     /// If memory is limited, makes snapshots and hashes run one at a time, by reserving all of a second pool that has the size of the response pool.
@@ -85,22 +86,22 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
         TransactionResult? result = await store.TryReadAsync(transaction, serializable, UnreservedBytesMax, token).ConfigureAwait(false);
         if (result is not null && TryReserve(context, EstimateBytes(result)))
             return result;
-        long limit = Pool.BytesMax / Cost(context, 1);
+        long responseBytesMax = Pool.BytesMax / MemoryCostOf(context, 1);
         long bytes = result is null ? 4L * UnreservedBytesMax : EstimateBytes(result);
         for (result = null; ; bytes *= 4)
         {
-            MemoryReservation reservation = await ReserveAsync(context, Math.Min(bytes, limit)).ConfigureAwait(false);
+            MemoryReservation reservation = await ReserveAsync(context, Math.Min(bytes, responseBytesMax)).ConfigureAwait(false);
             context.ResolveHttpContext().Response.RegisterForDispose(reservation);
             // The first attempt has already passed the read barrier, if one was needed.
-            result = await store.TryReadAsync(transaction, serializable: true, Math.Min(bytes, limit), token).ConfigureAwait(false);
-            reservation.Resize(result is null ? 0 : Cost(context, EstimateBytes(result)));
+            result = await store.TryReadAsync(transaction, serializable: true, Math.Min(bytes, responseBytesMax), token).ConfigureAwait(false);
+            reservation.Resize(result is null ? 0 : MemoryCostOf(context, EstimateBytes(result)));
             if (result is not null)
             {
                 reservation.BeginClientWait(context.ResolveHttpContext().Abort);
                 return result;
             }
-            if (bytes >= limit)
-                throw EtcdErrorStatus.ResponseTooLarge(limit);
+            if (bytes >= responseBytesMax)
+                throw EtcdErrorStatus.ResponseTooLarge(responseBytesMax);
         }
     }
 

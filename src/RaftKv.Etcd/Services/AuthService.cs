@@ -10,33 +10,34 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Auth service, which manages users, roles and permissions.</summary>
-internal sealed class AuthService(AuthStore auth, PasswordAuthenticator signIn, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options)
+internal sealed class AuthService(
+    AuthStore auth, PasswordAuthenticator authenticator, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options)
     : Auth.AuthBase
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
-        await auth.ChangeAsync(AuthDataEditor.Enable, context.CancellationToken).ConfigureAwait(false);
-        return new AuthEnableResponse { Header = headers.Current() };
+        await auth.ChangeAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
+        return new AuthEnableResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context)
     {
-        await auth.ChangeAsync(AuthDataEditor.Disable, context.CancellationToken).ConfigureAwait(false);
-        return new AuthDisableResponse { Header = headers.Current() };
+        await auth.ChangeAsync(AuthDataEditor.DisableAuth, context.CancellationToken).ConfigureAwait(false);
+        return new AuthDisableResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) =>
         Task.FromResult(new AuthStatusResponse
         {
-            Header = headers.Current(),
+            Header = headers.ForCurrentRevision(),
             Enabled = auth.Current.Enabled,
             AuthRevision = auth.Current.Revision,
         });
 
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
     {
-        string token = await signIn.IssueTokenAsync(request.Name, request.Password, context.CancellationToken).ConfigureAwait(false);
-        return new AuthenticateResponse { Header = headers.Current(), Token = token };
+        string token = await authenticator.IssueTokenAsync(request.Name, request.Password, context.CancellationToken).ConfigureAwait(false);
+        return new AuthenticateResponse { Header = headers.ForCurrentRevision(), Token = token };
     }
 
     public override async Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context)
@@ -46,23 +47,27 @@ internal sealed class AuthService(AuthStore auth, PasswordAuthenticator signIn, 
         bool hasPassword = request.Options?.NoPassword != true;
         ByteString? password = hasPassword ? await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false) : null;
         await ChangeAuthDataAsync(data => AuthDataEditor.AddUser(data, request.Name, password), context).ConfigureAwait(false);
-        return new AuthUserAddResponse { Header = headers.Current() };
+        return new AuthUserAddResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
         User user = AuthStore.FindUser(auth.Current, request.Name) ?? throw EtcdErrorStatus.UserNotFound.ToException();
-        return Task.FromResult(new AuthUserGetResponse { Header = headers.Current(), Roles = { user.Roles } });
+        return Task.FromResult(new AuthUserGetResponse { Header = headers.ForCurrentRevision(), Roles = { user.Roles } });
     }
 
     public override Task<AuthUserListResponse> UserList(AuthUserListRequest request, ServerCallContext context) =>
         Task.FromResult(
-            new AuthUserListResponse { Header = headers.Current(), Users = { SortedNames(auth.Current.Users.Select(user => user.Name)) } });
+            new AuthUserListResponse
+            {
+                Header = headers.ForCurrentRevision(),
+                Users = { SortedNames(auth.Current.Users.Select(user => user.Name)) },
+            });
 
     public override async Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context)
     {
         await ChangeAuthDataAsync(data => AuthDataEditor.DeleteUser(data, request.Name), context).ConfigureAwait(false);
-        return new AuthUserDeleteResponse { Header = headers.Current() };
+        return new AuthUserDeleteResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
@@ -70,19 +75,19 @@ internal sealed class AuthService(AuthStore auth, PasswordAuthenticator signIn, 
     {
         ByteString password = await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
         await ChangeAuthDataAsync(data => AuthDataEditor.ChangePassword(data, request.Name, password), context).ConfigureAwait(false);
-        return new AuthUserChangePasswordResponse { Header = headers.Current() };
+        return new AuthUserChangePasswordResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, ServerCallContext context)
     {
         await ChangeAuthDataAsync(data => AuthDataEditor.GrantRole(data, request.User, request.Role), context).ConfigureAwait(false);
-        return new AuthUserGrantRoleResponse { Header = headers.Current() };
+        return new AuthUserGrantRoleResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthUserRevokeRoleResponse> UserRevokeRole(AuthUserRevokeRoleRequest request, ServerCallContext context)
     {
         await ChangeAuthDataAsync(data => AuthDataEditor.RevokeRole(data, request.Name, request.Role), context).ConfigureAwait(false);
-        return new AuthUserRevokeRoleResponse { Header = headers.Current() };
+        return new AuthUserRevokeRoleResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context)
@@ -90,33 +95,37 @@ internal sealed class AuthService(AuthStore auth, PasswordAuthenticator signIn, 
         if (request.Name.Length == 0)
             throw EtcdErrorStatus.RoleEmpty.ToException();
         await ChangeAuthDataAsync(data => AuthDataEditor.AddRole(data, request.Name), context).ConfigureAwait(false);
-        return new AuthRoleAddResponse { Header = headers.Current() };
+        return new AuthRoleAddResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
         Role role = AuthStore.FindRole(auth.Current, request.Role) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
-        return Task.FromResult(new AuthRoleGetResponse { Header = headers.Current(), Perm = { role.KeyPermission } });
+        return Task.FromResult(new AuthRoleGetResponse { Header = headers.ForCurrentRevision(), Perm = { role.KeyPermission } });
     }
 
     public override Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, ServerCallContext context) =>
         Task.FromResult(
-            new AuthRoleListResponse { Header = headers.Current(), Roles = { SortedNames(auth.Current.Roles.Select(role => role.Name)) } });
+            new AuthRoleListResponse
+            {
+                Header = headers.ForCurrentRevision(),
+                Roles = { SortedNames(auth.Current.Roles.Select(role => role.Name)) },
+            });
 
     public override async Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context)
     {
         await ChangeAuthDataAsync(data => AuthDataEditor.DeleteRole(data, request.Role), context).ConfigureAwait(false);
-        return new AuthRoleDeleteResponse { Header = headers.Current() };
+        return new AuthRoleDeleteResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(
         AuthRoleGrantPermissionRequest request, ServerCallContext context)
     {
-        Permission granted = request.Perm ?? throw EtcdErrorStatus.PermissionMissing.ToException();
-        if (!KeyPermissionChecker.IsValidRange(granted.Key, granted.RangeEnd))
+        Permission permission = request.Perm ?? throw EtcdErrorStatus.PermissionMissing.ToException();
+        if (!KeyPermissionChecker.IsValidRange(permission.Key, permission.RangeEnd))
             throw EtcdErrorStatus.InvalidAuthManagement.ToException();
-        await ChangeAuthDataAsync(data => AuthDataEditor.GrantPermission(data, request.Name, granted), context).ConfigureAwait(false);
-        return new AuthRoleGrantPermissionResponse { Header = headers.Current() };
+        await ChangeAuthDataAsync(data => AuthDataEditor.GrantPermission(data, request.Name, permission), context).ConfigureAwait(false);
+        return new AuthRoleGrantPermissionResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(
@@ -124,18 +133,18 @@ internal sealed class AuthService(AuthStore auth, PasswordAuthenticator signIn, 
     {
         await ChangeAuthDataAsync(
             data => AuthDataEditor.RevokePermission(data, request.Role, request.Key, request.RangeEnd), context).ConfigureAwait(false);
-        return new AuthRoleRevokePermissionResponse { Header = headers.Current() };
+        return new AuthRoleRevokePermissionResponse { Header = headers.ForCurrentRevision() };
     }
 
     private Task ChangeAuthDataAsync(Action<AuthData> change, ServerCallContext context) =>
         auth.ChangeAsync(data => AuthDataEditor.ApplyAndBumpRevision(data, change), context.CancellationToken);
 
-    private async Task<ByteString> HashPasswordAsync(string password, string hashed)
+    private async Task<ByteString> HashPasswordAsync(string password, string hashedPassword)
     {
-        if (hashed.Length > 0)
-            return AuthDataEditor.DecodeHash(hashed);
-        int cost = options.Value.PasswordCost;
-        return ByteString.CopyFromUtf8(await Task.Run(() => BCrypt.Net.BCrypt.HashPassword(password, cost)).ConfigureAwait(false));
+        if (hashedPassword.Length > 0)
+            return AuthDataEditor.DecodeHash(hashedPassword);
+        int bcryptCost = options.Value.PasswordCost;
+        return ByteString.CopyFromUtf8(await Task.Run(() => BCrypt.Net.BCrypt.HashPassword(password, bcryptCost)).ConfigureAwait(false));
     }
 
     private static IEnumerable<string> SortedNames(IEnumerable<ByteString> names) =>

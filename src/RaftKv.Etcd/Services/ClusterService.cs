@@ -30,19 +30,19 @@ internal sealed class ClusterService(
     {
         CancellationToken token = context.CancellationToken;
         EndPoint address = ParsePeerAddress(request.PeerURLs);
-        IReadOnlyList<Member> existing = members.List();
-        RequireUnusedPeerUrls(request.PeerURLs, existing);
-        if (request.IsLearner && existing.Count(member => member.IsLearner) >= options.Value.LearnersMax)
+        IReadOnlyList<Member> existingMembers = members.List();
+        RequireUnusedPeerUrls(request.PeerURLs, existingMembers);
+        if (request.IsLearner && existingMembers.Count(member => member.IsLearner) >= options.Value.LearnersMax)
             throw EtcdErrorStatus.TooManyLearners.ToException();
         ulong id = EtcdIds.Member(request.PeerURLs, "", time.GetUtcNow());
-        if (existing.Any(member => member.ID == id))
+        if (existingMembers.Any(member => member.ID == id))
             throw EtcdErrorStatus.MemberExists.ToException();
-        Member added = new() { ID = id, PeerURLs = { request.PeerURLs }, IsLearner = request.IsLearner };
+        Member addedMember = new() { ID = id, PeerURLs = { request.PeerURLs }, IsLearner = request.IsLearner };
         await members.AddAsync(new Member { ID = id, PeerURLs = { request.PeerURLs } }, token).ConfigureAwait(false);
         NodeId node = EtcdIds.Node(id);
         try
         {
-            await ChangeAsync(
+            await ChangeMembershipAsync(
                 request.IsLearner ? MembershipChange.AddLearner(node, address) : MembershipChange.Add(node, address),
                 list => list.Any(member => member.NodeId == node),
                 token).ConfigureAwait(false);
@@ -53,35 +53,38 @@ internal sealed class ClusterService(
             throw;
         }
         // A member that forwarded the change to the leader may not list the new member yet.
-        IEnumerable<Member> others = members.List().Where(member => member.ID != id);
+        IEnumerable<Member> otherMembers = members.List().Where(member => member.ID != id);
         return new MemberAddResponse
         {
             Header = headers.ForRevision(0),
-            Member = added,
-            Members = { others.Append(added).OrderBy(member => member.ID) },
+            Member = addedMember,
+            Members = { otherMembers.Append(addedMember).OrderBy(member => member.ID) },
         };
     }
 
     public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
-        ClusterMember removed = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
-        if (options.Value.ChecksReconfiguration && removed.Kind == MemberKind.Voter)
+        ClusterMember removedMember = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
+        if (options.Value.ChecksReconfiguration && removedMember.Kind == MemberKind.Voter)
             RequireQuorumWithout(request.ID);
-        await ChangeAsync(
-            options.Value.ChecksReconfiguration ? MembershipChange.Remove(removed.NodeId) : MembershipChange.Remove(removed.NodeId).Force(),
-            list => removed.NodeId == store.Status.NodeId || list.All(member => member.NodeId != removed.NodeId),
+        await ChangeMembershipAsync(
+            options.Value.ChecksReconfiguration
+                ? MembershipChange.Remove(removedMember.NodeId)
+                : MembershipChange.Remove(removedMember.NodeId).Force(),
+            list => removedMember.NodeId == store.Status.NodeId || list.All(member => member.NodeId != removedMember.NodeId),
             context.CancellationToken).ConfigureAwait(false);
-        if (removed.NodeId != store.Status.NodeId)
+        if (removedMember.NodeId != store.Status.NodeId)
             await members.RemoveAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
         return new MemberRemoveResponse { Header = headers.ForRevision(0), Members = { members.List().Where(member => member.ID != request.ID) } };
     }
 
     public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
     {
-        ClusterMember moved = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
+        ClusterMember updatedMember = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
         EndPoint address = ParsePeerAddress(request.PeerURLs);
         RequireUnusedPeerUrls(request.PeerURLs, members.List().Where(member => member.ID != request.ID));
-        await ChangeAsync(MembershipChange.Move(moved.NodeId, address), static _ => true, context.CancellationToken).ConfigureAwait(false);
+        await ChangeMembershipAsync(
+            MembershipChange.Move(updatedMember.NodeId, address), static _ => true, context.CancellationToken).ConfigureAwait(false);
         await members.UpdatePeerUrlsAsync(request.ID, request.PeerURLs, context.CancellationToken).ConfigureAwait(false);
         return new MemberUpdateResponse { Header = headers.ForRevision(0), Members = { members.List() } };
     }
@@ -91,7 +94,7 @@ internal sealed class ClusterService(
         ClusterMember learner = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
         if (learner.Kind != MemberKind.Learner)
             throw EtcdErrorStatus.NotLearner.ToException();
-        await ChangeAsync(
+        await ChangeMembershipAsync(
             MembershipChange.PromoteIfCaughtUp(learner.NodeId),
             list => list.Any(member => member.NodeId == learner.NodeId && member.Kind != MemberKind.Learner),
             context.CancellationToken).ConfigureAwait(false);
@@ -99,7 +102,8 @@ internal sealed class ClusterService(
     }
 
     // Also waits briefly until the local member list shows the change, because the client's next request may depend on it.
-    private async Task ChangeAsync(MembershipChange change, Func<IReadOnlyList<ClusterMember>, bool> isApplied, CancellationToken cancellationToken)
+    private async Task ChangeMembershipAsync(
+        MembershipChange change, Func<IReadOnlyList<ClusterMember>, bool> isApplied, CancellationToken cancellationToken)
     {
         try
         {
@@ -124,14 +128,14 @@ internal sealed class ClusterService(
     // Checks that the started voters still form a quorum after the given member is removed.
     private void RequireQuorumWithout(ulong id)
     {
-        Member[] remaining = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];
-        if (remaining.Count(member => member.Name.Length > 0) < (remaining.Length / 2) + 1)
+        Member[] remainingVoters = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];
+        if (remainingVoters.Count(member => member.Name.Length > 0) < (remainingVoters.Length / 2) + 1)
             throw EtcdErrorStatus.NotEnoughStartedMembers.ToException();
     }
 
-    private static void RequireUnusedPeerUrls(IEnumerable<string> urls, IEnumerable<Member> others)
+    private static void RequireUnusedPeerUrls(IEnumerable<string> urls, IEnumerable<Member> otherMembers)
     {
-        if (others.Any(member => member.PeerURLs.Intersect(urls).Any()))
+        if (otherMembers.Any(member => member.PeerURLs.Intersect(urls).Any()))
             throw EtcdErrorStatus.PeerUrlExists.ToException();
     }
 

@@ -24,9 +24,9 @@ internal sealed class ElectionService(
             Name = request.Name,
             Key = WireConverter.ToByteString(contender.Key),
             Rev = contender.CreateRevision,
-            Lease = contender.Lease,
+            Lease = contender.LeaseId,
         };
-        if (contender.ExistingKey is { } existing && !existing.Value.Span.SequenceEqual(request.Value.Span))
+        if (contender.ExistingKey is { } existingKey && !existingKey.Value.Span.SequenceEqual(request.Value.Span))
             await ProclaimAsync(key, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
         try
         {
@@ -72,9 +72,9 @@ internal sealed class ElectionService(
                         token).ConfigureAwait(false);
                 }
                 // Watch the leader's key. While there is no leader, watch the keys of all candidates.
-                KeyRange watched = leader is null ? LockContenderQueue.KeysUnder(request.Name.Memory) : KeyRange.Single(leader.Key);
+                KeyRange watchedRange = leader is null ? LockContenderQueue.KeysUnder(request.Name.Memory) : KeyRange.Single(leader.Key);
                 WatchOptions watchOptions = new() { FromRevision = revision + 1 };
-                await foreach (WatchBatch _ in store.WatchAsync(watched, watchOptions, token).ConfigureAwait(false))
+                await foreach (WatchBatch _ in store.WatchAsync(watchedRange, watchOptions, token).ConfigureAwait(false))
                     break;
             }
         }));

@@ -6,11 +6,11 @@ namespace RaftKv.Etcd.Services;
 /// <summary>The standard gRPC health service. As in etcd, it reports only the whole server, under the empty service name.</summary>
 internal sealed class HealthService : Health.HealthBase
 {
-    private static readonly HealthCheckResponse Serving = new() { Status = HealthCheckResponse.Types.ServingStatus.Serving };
+    private static readonly HealthCheckResponse ServingResponse = new() { Status = HealthCheckResponse.Types.ServingStatus.Serving };
 
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context) =>
         request.Service.Length == 0
-            ? Task.FromResult(Serving)
+            ? Task.FromResult(ServingResponse)
             : throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
 
     public override async Task Watch(

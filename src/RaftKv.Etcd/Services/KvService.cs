@@ -13,7 +13,7 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The KV service, which reads and writes keys.</summary>
 internal sealed class KvService(
-    KeyValueStore store, ResponseHeaderFactory headers, ResponseMemoryLimiter memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> apiOptions,
+    KeyValueStore store, ResponseHeaderFactory headers, ResponseMemoryLimiter memoryLimiter, EtcdMetrics metrics, IOptions<EtcdApiOptions> apiOptions,
     TimeProvider time)
         : KV.KVBase
 {
@@ -28,16 +28,16 @@ internal sealed class KvService(
         RangeOptions options = TxnRequestConverter.ToOptions(request);
         if (options is not { SortBy: SortBy.Key, Descending: false })
         {
-            TransactionResult sorted = await memory.RunReadTransactionAsync(
+            TransactionResult sortedResult = await memoryLimiter.RunReadTransactionAsync(
                 context, Transaction.Always(Operation.Range(range, options)), options.Serializable)
                 .ConfigureAwait(false);
-            return WireConverter.Range((RangeResult)sorted.Results[0], headers.ForRevision(sorted.Revision), HidesLeases(request));
+            return WireConverter.Range((RangeResult)sortedResult.Results[0], headers.ForRevision(sortedResult.Revision), HidesLeases(request));
         }
         using RangeReader reader = await store.OpenRangeAsync(range, options, context.CancellationToken).ConfigureAwait(false);
-        if (TryReadBuffered(reader, context) is { } found)
-            return WireConverter.Range(found, headers.ForRevision(found.Revision), HidesLeases(request));
+        if (TryReadBuffered(reader, context) is { } bufferedResult)
+            return WireConverter.Range(bufferedResult, headers.ForRevision(bufferedResult.Revision), HidesLeases(request));
         LargeRangeWriter largeWriter = new(reader, headers.ForRevision(reader.Revision), HidesLeases(request), context);
-        metrics.Calls.SentBytes.Add(await largeWriter.SendAsync(memory, time).ConfigureAwait(false));
+        metrics.Calls.SentBytes.Add(await largeWriter.SendAsync(memoryLimiter, time).ConfigureAwait(false));
         return new RangeResponse();
     }
 
@@ -47,7 +47,7 @@ internal sealed class KvService(
             throw EtcdErrorStatus.KeyNotProvided.ToException();
         RangeOptions options = TxnRequestConverter.ToOptions(request);
         RangeChunkSender.RequireSupported(request);
-        using MemoryReservation reservation = await memory.ReserveAsync(context, RangeChunkSender.ChunkBytes).ConfigureAwait(false);
+        using MemoryReservation reservation = await memoryLimiter.ReserveAsync(context, RangeChunkSender.ChunkBytes).ConfigureAwait(false);
         (RangeResponse lastChunk, long revision) = await new RangeChunkSender(store, SendAsync, HidesLeases(request))
             .SendAsync(WireConverter.Range(request.Key, request.RangeEnd), options, context.CancellationToken).ConfigureAwait(false);
         lastChunk.Header = headers.ForRevision(revision);
@@ -57,7 +57,7 @@ internal sealed class KvService(
         {
             // Adjust the reservation, because a single pair may be larger than a chunk.
             reservation.Resize(
-                ResponseMemoryLimiter.Cost(
+                ResponseMemoryLimiter.MemoryCostOf(
                     context, Math.Max(RangeChunkSender.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
             reservation.BeginClientWait(context.ResolveHttpContext().Abort);
             await responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk }, context.CancellationToken).ConfigureAwait(false);
@@ -71,7 +71,7 @@ internal sealed class KvService(
         PutResult result = context is SessionWriteCallContext session
             ? await WriteOnceAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), session).ConfigureAwait(false)
             : await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken).ConfigureAwait(false);
-        memory.ForceReserve(context, result);
+        memoryLimiter.ForceReserve(context, result);
         return WireConverter.ToPutResponse(result, headers.ForRevision(result.Revision));
     }
 
@@ -84,7 +84,7 @@ internal sealed class KvService(
         DeleteResult result = context is SessionWriteCallContext session
             ? await WriteOnceAsync<DeleteResult>(Operation.Delete(range, options), session).ConfigureAwait(false)
             : await store.DeleteAsync(range, options, context.CancellationToken).ConfigureAwait(false);
-        memory.ForceReserve(context, result);
+        memoryLimiter.ForceReserve(context, result);
         return WireConverter.ToDeleteResponse(result, headers.ForRevision(result.Revision));
     }
 
@@ -92,12 +92,13 @@ internal sealed class KvService(
     {
         Transaction transaction = TxnRequestConverter.Read(request);
         TransactionResult result = transaction.IsReadOnly
-            ? await memory.RunReadTransactionAsync(context, transaction, ReadBarrierPolicy.CanReadLocally(context, request)).ConfigureAwait(false)
+            ? await memoryLimiter.RunReadTransactionAsync(
+                context, transaction, ReadBarrierPolicy.CanReadLocally(context, request)).ConfigureAwait(false)
             : context is SessionWriteCallContext session
                 ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), session).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
-            memory.ForceReserve(context, result);
+            memoryLimiter.ForceReserve(context, result);
         return TxnResponseConverter.ToResponse(request, result, headers.ForRevision(result.Revision));
     }
 
@@ -110,12 +111,12 @@ internal sealed class KvService(
         catch (CompactedException) when (request.Physical)
         {
             // As in etcd, a client whose first call has timed out can wait again.
-            await store.WaitForSweepAsync(context.CancellationToken).ConfigureAwait(false);
+            await store.WaitForExpiredKeySweepAsync(context.CancellationToken).ConfigureAwait(false);
             throw;
         }
         if (request.Physical)
-            await store.WaitForSweepAsync(context.CancellationToken).ConfigureAwait(false);
-        return new CompactionResponse { Header = headers.Current() };
+            await store.WaitForExpiredKeySweepAsync(context.CancellationToken).ConfigureAwait(false);
+        return new CompactionResponse { Header = headers.ForCurrentRevision() };
     }
 
     private ValueTask<T> WriteOnceAsync<T>(Operation operation, SessionWriteCallContext context)
@@ -124,8 +125,8 @@ internal sealed class KvService(
     // Returns null, and reserves nothing, if the range is large or the pool has no room.
     private RangeResult? TryReadBuffered(RangeReader reader, ServerCallContext context)
     {
-        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memory.UnreservedBytesMax, BufferedBytesMax));
-        return reader.IsDone && memory.TryReserve(context, ResponseMemoryLimiter.EstimateBytes(pairs))
+        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memoryLimiter.UnreservedBytesMax, BufferedBytesMax));
+        return reader.IsDone && memoryLimiter.TryReserve(context, ResponseMemoryLimiter.EstimateBytes(pairs))
             ? new RangeResult { Revision = reader.Revision, Items = pairs, Count = reader.Count(), More = reader.More }
             : null;
     }

@@ -31,19 +31,19 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
     private readonly bool _isJson = context is GatewayCallContext;
 
     /// <returns>The size of the response as protobuf, in bytes.</returns>
-    public async Task<long> SendAsync(ResponseMemoryLimiter memory, TimeProvider time)
+    public async Task<long> SendAsync(ResponseMemoryLimiter memoryLimiter, TimeProvider time)
     {
         (long pairBytes, int largestPairBytes) = MeasurePairs();
-        RangeResponse first = new() { Header = header };
-        RangeResponse last = new() { More = reader.More, Count = reader.Count() };
-        long length = first.CalculateSize() + pairBytes + last.CalculateSize();
+        RangeResponse firstPart = new() { Header = header };
+        RangeResponse lastPart = new() { More = reader.More, Count = reader.Count() };
+        long length = firstPart.CalculateSize() + pairBytes + lastPart.CalculateSize();
         if (length > int.MaxValue && !_isJson)
             throw EtcdErrorStatus.ResponseTooLarge(int.MaxValue);
-        using MemoryReservation reservation = await memory.ReserveAsync(context, Math.Max(PartBytes, largestPairBytes)).ConfigureAwait(false);
+        using MemoryReservation reservation = await memoryLimiter.ReserveAsync(context, Math.Max(PartBytes, largestPairBytes)).ConfigureAwait(false);
         await _http.Response.StartAsync(context.CancellationToken).ConfigureAwait(false);
         try
         {
-            WriteStart(first, (int)length);
+            WriteStart(firstPart, (int)length);
             reader.Rewind();
             for (bool isFirst = true; !reader.IsDone; isFirst = false)
             {
@@ -51,7 +51,7 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
                 WritePart(isFirst);
                 await FlushAsync(reservation, time).ConfigureAwait(false);
             }
-            WriteEnd(last);
+            WriteEnd(lastPart);
             return length;
         }
         catch
@@ -68,31 +68,31 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
     // Returns the total encoded size of the pairs, including their tags, and the size of the largest pair.
     private (long All, int Largest) MeasurePairs()
     {
-        (long total, int largestPairBytes) = (0, 0);
+        (long totalBytes, int largestPairBytes) = (0, 0);
         reader.Rewind();
         reader.Skim((pair, valueBytes) =>
         {
             context.CancellationToken.ThrowIfCancellationRequested();
             int bytes = WireConverter.ToWireKeyValue(pair, hidesLeases).CalculateSize() + (valueBytes == 0 ? 0 : FieldBytes(valueBytes));
-            (total, largestPairBytes) = (total + FieldBytes(bytes), Math.Max(largestPairBytes, bytes));
+            (totalBytes, largestPairBytes) = (totalBytes + FieldBytes(bytes), Math.Max(largestPairBytes, bytes));
         });
-        return (total, largestPairBytes);
+        return (totalBytes, largestPairBytes);
     }
 
     private static int FieldBytes(int length) => 1 + CodedOutputStream.ComputeLengthSize(length) + length;
 
-    private void WriteStart(RangeResponse first, int length)
+    private void WriteStart(RangeResponse firstPart, int length)
     {
         if (_isJson)
         {
-            WriteText(GatewayJsonSerializer.Write(first)[..^1] + ",\"kvs\":[");
+            WriteText(GatewayJsonSerializer.Write(firstPart)[..^1] + ",\"kvs\":[");
             return;
         }
-        Span<byte> frame = stackalloc byte[5];
-        frame[0] = 0;
-        BinaryPrimitives.WriteInt32BigEndian(frame[1..], length);
-        Body.Write(frame);
-        first.WriteTo(Body);
+        Span<byte> frameHeader = stackalloc byte[5];
+        frameHeader[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(frameHeader[1..], length);
+        Body.Write(frameHeader);
+        firstPart.WriteTo(Body);
     }
 
     private void WritePart(bool isFirst)
@@ -123,12 +123,12 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
         Body.Advance(bytes);
     }
 
-    private void WriteEnd(RangeResponse last)
+    private void WriteEnd(RangeResponse lastPart)
     {
         if (_isJson)
-            WriteText("]," + GatewayJsonSerializer.Write(last)[1..]);
+            WriteText("]," + GatewayJsonSerializer.Write(lastPart)[1..]);
         else
-            last.WriteTo(Body);
+            lastPart.WriteTo(Body);
     }
 
     private void WriteText(string text) => Encoding.UTF8.GetBytes(text, Body);
@@ -136,12 +136,12 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
     private async Task FlushAsync(MemoryReservation reservation, TimeProvider time)
     {
         reservation.BeginClientWait(_http.Abort);
-        Task<FlushResult> flush = Body.FlushAsync(context.CancellationToken).AsTask();
-        await ((Task)flush).WaitAsync(StallTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task<FlushResult> flushTask = Body.FlushAsync(context.CancellationToken).AsTask();
+        await ((Task)flushTask).WaitAsync(StallTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         reservation.EndClientWait();
-        if (!flush.IsCompleted)
+        if (!flushTask.IsCompleted)
             _http.Abort();
-        if ((await flush.ConfigureAwait(false)).IsCompleted || _http.RequestAborted.IsCancellationRequested)
+        if ((await flushTask.ConfigureAwait(false)).IsCompleted || _http.RequestAborted.IsCancellationRequested)
             throw new OperationCanceledException("The client has disconnected.");
     }
 }

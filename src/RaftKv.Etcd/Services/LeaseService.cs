@@ -25,9 +25,9 @@ internal sealed class LeaseService(
                 .ToException();
         }
         // A time to live below the minimum is raised instead of rejected. The response reports the granted value.
-        TimeSpan requested = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
-        TimeSpan granted = requested < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : requested;
-        LeaseGrant grant = await store.Leases.GrantAsync(granted, request.ID, context.CancellationToken).ConfigureAwait(false);
+        TimeSpan requestedTtl = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
+        TimeSpan grantedTtl = requestedTtl < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : requestedTtl;
+        LeaseGrant grant = await store.Leases.GrantAsync(grantedTtl, request.ID, context.CancellationToken).ConfigureAwait(false);
         return new LeaseGrantResponse { Header = headers.ForRevision(grant.Revision), ID = grant.Id, TTL = CeilingSeconds(grant.TimeToLive) };
     }
 
@@ -43,25 +43,25 @@ internal sealed class LeaseService(
 
     public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
-        Leases.LeaseStatus? found = await store.Leases.GetAsync(request.ID, request.Keys, context.CancellationToken).ConfigureAwait(false);
-        if (found is null)
-            return new LeaseTimeToLiveResponse { Header = headers.Current(), ID = request.ID, TTL = NotFoundTtl };
+        Leases.LeaseStatus? leaseStatus = await store.Leases.GetAsync(request.ID, request.Keys, context.CancellationToken).ConfigureAwait(false);
+        if (leaseStatus is null)
+            return new LeaseTimeToLiveResponse { Header = headers.ForCurrentRevision(), ID = request.ID, TTL = NotFoundTtl };
         LeaseTimeToLiveResponse response = new()
         {
-            Header = headers.Current(),
-            ID = found.Id,
-            TTL = (long)found.Remaining.TotalSeconds,
-            GrantedTTL = CeilingSeconds(found.TimeToLive),
+            Header = headers.ForCurrentRevision(),
+            ID = leaseStatus.Id,
+            TTL = (long)leaseStatus.Remaining.TotalSeconds,
+            GrantedTTL = CeilingSeconds(leaseStatus.TimeToLive),
         };
-        response.Keys.AddRange(found.Keys.Select(WireConverter.ToByteString));
+        response.Keys.AddRange(leaseStatus.Keys.Select(WireConverter.ToByteString));
         return response;
     }
 
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
-        IReadOnlyList<long> leases = await ListAsync(context.CancellationToken).ConfigureAwait(false);
-        LeaseLeasesResponse response = new() { Header = headers.Current() };
-        foreach (long id in leases)
+        IReadOnlyList<long> leaseIds = await ListAsync(context.CancellationToken).ConfigureAwait(false);
+        LeaseLeasesResponse response = new() { Header = headers.ForCurrentRevision() };
+        foreach (long id in leaseIds)
         {
             // The ID of a lease with confidential keys is not itself confidential.
             if (rules.IsAuthEnabled)
@@ -88,7 +88,7 @@ internal sealed class LeaseService(
         {
             long id = requests.Current.ID;
             await rules.CheckLeaseAsync(context, id, Permission.Types.Type.Write).ConfigureAwait(false);
-            LeaseKeepAliveResponse response = new() { Header = headers.Current(), ID = id };
+            LeaseKeepAliveResponse response = new() { Header = headers.ForCurrentRevision(), ID = id };
             try
             {
                 response.TTL = CeilingSeconds((await store.Leases.KeepAliveAsync(id, token).ConfigureAwait(false)).TimeToLive);

@@ -7,16 +7,16 @@ using RaftKv.Etcd.Wire.Concurrency;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Lock service, which acquires locks on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
-internal sealed class LockService(KeyValueStore store, LockContenderQueue electionKeys, ResponseHeaderFactory headers)
+internal sealed class LockService(KeyValueStore store, LockContenderQueue contenderQueue, ResponseHeaderFactory headers)
     : Wire.Concurrency.Lock.LockBase
 {
     public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
     {
-        LockContender contender = await electionKeys.EnqueueAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
+        LockContender contender = await contenderQueue.EnqueueAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
             .ConfigureAwait(false);
         try
         {
-            await electionKeys.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
+            await contenderQueue.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
         }
         catch (Exception)
         {
@@ -26,16 +26,16 @@ internal sealed class LockService(KeyValueStore store, LockContenderQueue electi
         }
 
         // As in etcd, a read at the header's revision shows all that the previous holder wrote.
-        RangeResult lockKey = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
-        if (lockKey.Items.Count == 0)
+        RangeResult lockKeyResult = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
+        if (lockKeyResult.Items.Count == 0)
             throw EtcdErrorStatus.SessionExpired.ToException();
-        return new LockResponse { Header = headers.ForRevision(lockKey.Revision), Key = WireConverter.ToByteString(contender.Key) };
+        return new LockResponse { Header = headers.ForRevision(lockKeyResult.Revision), Key = WireConverter.ToByteString(contender.Key) };
     });
 
     public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
     {
-        DeleteResult deleted = await store.DeleteAsync(KeyRange.Single(request.Key.Memory), null, context.CancellationToken)
+        DeleteResult deleteResult = await store.DeleteAsync(KeyRange.Single(request.Key.Memory), null, context.CancellationToken)
             .ConfigureAwait(false);
-        return new UnlockResponse { Header = headers.ForRevision(deleted.Revision) };
+        return new UnlockResponse { Header = headers.ForRevision(deleteResult.Revision) };
     });
 }

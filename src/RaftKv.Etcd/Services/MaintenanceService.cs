@@ -27,7 +27,7 @@ internal sealed class MaintenanceService(
         KeyValueStoreStatus status = store.Status;
         StatusResponse response = new()
         {
-            Header = headers.Current(),
+            Header = headers.ForCurrentRevision(),
             Version = options.Value.Version,
             StorageVersion = options.Value.StorageVersion,
             DbSizeQuota = options.Value.QuotaBytes,
@@ -43,7 +43,8 @@ internal sealed class MaintenanceService(
         if (status.Leader is null)
             response.Errors.Add(EtcdErrorStatus.NoLeader.Detail);
         // Matches protobuf's text format, including the trailing space.
-        response.Errors.AddRange(alarms.Current.Select(alarm => $"memberID:{alarm.MemberID} alarm:{alarm.Alarm.ToString().ToUpperInvariant()} "));
+        response.Errors.AddRange(
+            alarms.ActiveAlarms.Select(alarm => $"memberID:{alarm.MemberID} alarm:{alarm.Alarm.ToString().ToUpperInvariant()} "));
         return Task.FromResult(response);
     }
 
@@ -63,11 +64,11 @@ internal sealed class MaintenanceService(
                 response.Alarms.Add(await alarms.RaiseAsync(request.MemberID, request.Alarm, context.CancellationToken).ConfigureAwait(false));
                 break;
             case AlarmRequest.Types.AlarmAction.Deactivate when isValidAlarm
-                && await alarms.DisarmAsync(request.MemberID, request.Alarm, context.CancellationToken).ConfigureAwait(false) is { } disarmed:
-                response.Alarms.Add(disarmed);
+                && await alarms.DisarmAsync(request.MemberID, request.Alarm, context.CancellationToken).ConfigureAwait(false) is { } disarmedAlarm:
+                response.Alarms.Add(disarmedAlarm);
                 break;
         }
-        response.Header = headers.Current();
+        response.Header = headers.ForCurrentRevision();
         return response;
     }
 
@@ -95,18 +96,24 @@ internal sealed class MaintenanceService(
 
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        ResponseHeader header = headers.Current();
+        ResponseHeader header = headers.ForCurrentRevision();
         return new HashResponse { Header = header, Hash = await HashAsync(header.Revision, context).ConfigureAwait(false) };
     }
 
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
         // Clients of etcd 3.4 and 3.5 assume that the header's revision is the one that was hashed.
-        ResponseHeader header = headers.Current();
+        ResponseHeader header = headers.ForCurrentRevision();
         long revision = request.Revision == 0 ? header.Revision : request.Revision;
         uint hash = await HashAsync(revision, context).ConfigureAwait(false);
-        long compacted = store.Status.CompactedRevision;
-        return new HashKVResponse { Header = header, Hash = hash, HashRevision = revision, CompactRevision = compacted == 0 ? -1 : compacted };
+        long compactedRevision = store.Status.CompactedRevision;
+        return new HashKVResponse
+        {
+            Header = header,
+            Hash = hash,
+            HashRevision = revision,
+            CompactRevision = compactedRevision == 0 ? -1 : compactedRevision,
+        };
     }
 
     /// <summary>Sends the store as an etcd database, followed by the digest that etcd's tools verify.</summary>
@@ -121,19 +128,19 @@ internal sealed class MaintenanceService(
         using Stream content = snapshot.Content;
         // A write copies the message into the connection's buffers, so one array can be reused.
         byte[] buffer = new byte[SnapshotChunkBytes];
-        for (long remaining = snapshot.Length; remaining > 0;)
+        for (long remainingBytes = snapshot.Length; remainingBytes > 0;)
         {
-            Memory<byte> chunk = buffer.AsMemory(0, (int)Math.Min(SnapshotChunkBytes, remaining));
+            Memory<byte> chunk = buffer.AsMemory(0, (int)Math.Min(SnapshotChunkBytes, remainingBytes));
             await content.ReadExactlyAsync(chunk, context.CancellationToken).ConfigureAwait(false);
-            remaining -= chunk.Length;
-            SnapshotResponse part = new()
+            remainingBytes -= chunk.Length;
+            SnapshotResponse chunkResponse = new()
             {
-                RemainingBytes = (ulong)remaining,
+                RemainingBytes = (ulong)remainingBytes,
                 Blob = WireConverter.ToByteString(chunk),
                 Version = options.Value.StorageVersion,
             };
             reservation?.BeginClientWait(context.ResolveHttpContext().Abort);
-            await responseStream.WriteAsync(part, context.CancellationToken).ConfigureAwait(false);
+            await responseStream.WriteAsync(chunkResponse, context.CancellationToken).ConfigureAwait(false);
             reservation?.EndClientWait();
         }
         byte[] digest = new byte[SHA256.HashSizeInBytes];
@@ -168,6 +175,6 @@ internal sealed class MaintenanceService(
         return await Task.Run(() => store.Hash(revision), context.CancellationToken).ConfigureAwait(false);
     }
 
-    private static async Task<ErasureResponse> ToResponseAsync(Task<ErasureStatus> status) =>
-        new() { Json = ErasureStatusJsonWriter.Write(await status.ConfigureAwait(false)) };
+    private static async Task<ErasureResponse> ToResponseAsync(Task<ErasureStatus> statusTask) =>
+        new() { Json = ErasureStatusJsonWriter.Write(await statusTask.ConfigureAwait(false)) };
 }

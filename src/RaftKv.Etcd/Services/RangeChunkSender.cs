@@ -50,14 +50,14 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
                 PageSize = PageSize,
             };
             int bytes = 0;
-            await foreach (KeyValue found in store.EnumerateAsync(range, pageOptions, cancellationToken).ConfigureAwait(false))
+            await foreach (KeyValue storedPair in store.EnumerateAsync(range, pageOptions, cancellationToken).ConfigureAwait(false))
             {
                 if (bytes >= ChunkBytes)
                 {
                     await send(chunk).ConfigureAwait(false);
                     (chunk, bytes) = (new RangeResponse(), 0);
                 }
-                chunk.Kvs.Add(WireConverter.ToWireKeyValue(found, hidesLeases));
+                chunk.Kvs.Add(WireConverter.ToWireKeyValue(storedPair, hidesLeases));
                 bytes += chunk.Kvs[^1].CalculateSize();
             }
             chunk.More = options.Limit > 0 && countResult.Count > options.Limit;

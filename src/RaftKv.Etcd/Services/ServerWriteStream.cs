@@ -18,7 +18,7 @@ internal sealed class ServerWriteStream(
     IAsyncStreamReader<WriteBatch> requests, IServerStreamWriter<ResultBatch> responses, ServerCallContext context, MemoryReservationPool memory,
     TimeProvider time, Func<SessionWrite, DateTime, CancellationToken, Task<SessionResult>> runWrite) : IDisposable
 {
-    private const int InFlightMax = 4096;
+    private const int InFlightWritesMax = 4096;
 
     // A pending write uses about this many times its size in memory: as bytes, a message, a command, a proposal and the objects that await it.
     private const int MemoryCostFactor = 12;
@@ -31,7 +31,7 @@ internal sealed class ServerWriteStream(
 
     // _inFlightPermits bounds this queue. Permits are released as results are sent, so the server stops reading from a client that reads no results.
     private readonly Channel<SessionResult> _results = Channel.CreateUnbounded<SessionResult>(new UnboundedChannelOptions { SingleReader = true });
-    private readonly SemaphoreSlim _inFlightPermits = new(InFlightMax);
+    private readonly SemaphoreSlim _inFlightPermits = new(InFlightWritesMax);
 
     // The number of batches in flight, plus one while the request stream is being read.
     private int _runningCount = 1;
@@ -44,7 +44,7 @@ internal sealed class ServerWriteStream(
         // The stream can last for days, so its writes must not become part of its trace.
         Activity.Current = null;
         await responses.WriteAsync(new ResultBatch(), CancellationToken.None).ConfigureAwait(false);
-        Task sending = SendResultsAsync();
+        Task sendTask = SendResultsAsync();
         try
         {
             while (await requests.MoveNext(stopping).ConfigureAwait(false))
@@ -54,7 +54,7 @@ internal sealed class ServerWriteStream(
         {
             DecrementRunning();
             // Wait for all writes. They read the call's headers, which Kestrel reuses for another call once this one ends.
-            await sending.ConfigureAwait(false);
+            await sendTask.ConfigureAwait(false);
         }
     }
 
@@ -71,16 +71,16 @@ internal sealed class ServerWriteStream(
         {
             throw InvalidBatch.ToException();
         }
-        for (int taken = 0; taken < batch.Writes.Count; taken++)
+        for (int permitCount = 0; permitCount < batch.Writes.Count; permitCount++)
             await _inFlightPermits.WaitAsync(stopping).ConfigureAwait(false);
         TimeSpan? timeout = batch.TimeoutMs == 0 ? null : TimeSpan.FromMilliseconds(batch.TimeoutMs);
-        long cost = ((long)MemoryCostFactor * bytes) + (WriteOverheadBytes * batch.Writes.Count);
+        long costBytes = ((long)MemoryCostFactor * bytes) + (WriteOverheadBytes * batch.Writes.Count);
         MemoryReservation? reservation = null;
         try
         {
             // A single small batch skips the pool, so that it does not queue behind large requests. Small unary calls skip the pool too.
-            if (cost > CallMemoryLimits.SmallMessageBytesMax || Volatile.Read(ref _runningCount) > 1)
-                reservation = await memory.ReserveAsync(cost, CallMemoryLimits.WaitTimeout(timeout), stopping).ConfigureAwait(false);
+            if (costBytes > CallMemoryLimits.SmallMessageBytesMax || Volatile.Read(ref _runningCount) > 1)
+                reservation = await memory.ReserveAsync(costBytes, CallMemoryLimits.WaitTimeout(timeout), stopping).ConfigureAwait(false);
         }
         catch (RpcException error)
         {
@@ -97,13 +97,13 @@ internal sealed class ServerWriteStream(
         try
         {
             using CancellationTokenSource timeoutSource = new(timeout ?? Timeout.InfiniteTimeSpan, time);
-            using CancellationTokenRegistration onDisconnect =
+            using CancellationTokenRegistration disconnectRegistration =
                 context.CancellationToken.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), timeoutSource);
             DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
-            Task[] writes = new Task[batch.Writes.Count];
-            for (int index = 0; index < writes.Length; index++)
-                writes[index] = RunWriteAsync(batch.Writes[index], deadline, timeoutSource.Token);
-            await Task.WhenAll(writes).ConfigureAwait(false);
+            Task[] writeTasks = new Task[batch.Writes.Count];
+            for (int index = 0; index < writeTasks.Length; index++)
+                writeTasks[index] = RunWriteAsync(batch.Writes[index], deadline, timeoutSource.Token);
+            await Task.WhenAll(writeTasks).ConfigureAwait(false);
         }
         finally
         {
@@ -134,7 +134,7 @@ internal sealed class ServerWriteStream(
     private async Task SendResultsAsync()
     {
         ResultBatch batch = new();
-        Task lastSend = Task.CompletedTask;
+        Task lastSendTask = Task.CompletedTask;
         while (await _results.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
         {
             // Writes that share a flush complete together. Yield, so that their results join this batch.
@@ -144,12 +144,12 @@ internal sealed class ServerWriteStream(
                 batch.Results.Add(result);
                 bytes += result.CalculateSize();
             }
-            if (lastSend.IsCompletedSuccessfully)
-                await (lastSend = WriteAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (lastSendTask.IsCompletedSuccessfully)
+                await (lastSendTask = WriteAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _inFlightPermits.Release(batch.Results.Count);
             batch.Results.Clear();
         }
-        await lastSend.ConfigureAwait(false);
+        await lastSendTask.ConfigureAwait(false);
     }
 
     private async Task WriteAsync(ResultBatch batch)

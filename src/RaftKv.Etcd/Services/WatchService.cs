@@ -28,7 +28,7 @@ internal sealed class WatchService(
         using ServerWatchStream stream = new(
             store, headers, responseStream, new WatchMemoryLimiter(memory, context), options.Value.RequestBytesMax + FragmentOverheadBytes,
             request => new WatchPermissionChecker(access, audit, context, request));
-        metrics.Watches.Add(stream.GetStats);
+        metrics.Watches.AddStream(stream.GetStats);
         try
         {
             await streams.RunAsync(
@@ -38,7 +38,7 @@ internal sealed class WatchService(
         }
         finally
         {
-            metrics.Watches.Remove(stream.GetStats);
+            metrics.Watches.RemoveStream(stream.GetStats);
         }
     }
 

@@ -13,9 +13,9 @@ internal sealed class WritesService(
 {
     private static readonly Status MalformedWrite = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no valid session slot");
 
-    private readonly Func<PutRequest, ServerCallContext, Task<PutResponse>> _put = kvService.Put;
-    private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _delete = kvService.DeleteRange;
-    private readonly Func<TxnRequest, ServerCallContext, Task<TxnResponse>> _transact = kvService.Txn;
+    private readonly Func<PutRequest, ServerCallContext, Task<PutResponse>> _putHandler = kvService.Put;
+    private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _deleteHandler = kvService.DeleteRange;
+    private readonly Func<TxnRequest, ServerCallContext, Task<TxnResponse>> _txnHandler = kvService.Txn;
 
     public override async Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
         new() { Session = await store.OpenWriteSessionAsync(context.CancellationToken).ConfigureAwait(false) };
@@ -44,14 +44,14 @@ internal sealed class WritesService(
         WriteId id = new(write.Session, write.Slot, write.Sequence);
         SessionResult result = new() { Id = write.Id };
         if (write.Put is { } put)
-            result.Put = await gate.RunAsync(ContextFor("/etcdserverpb.KV/Put"), put, _put).ConfigureAwait(false);
+            result.Put = await gate.RunAsync(ContextFor("/etcdserverpb.KV/Put"), put, _putHandler).ConfigureAwait(false);
         else if (write.DeleteRange is { } delete)
-            result.DeleteRange = await gate.RunAsync(ContextFor("/etcdserverpb.KV/DeleteRange"), delete, _delete).ConfigureAwait(false);
+            result.DeleteRange = await gate.RunAsync(ContextFor("/etcdserverpb.KV/DeleteRange"), delete, _deleteHandler).ConfigureAwait(false);
         else
             result.Txn = await gate.RunAsync(
-                ContextFor("/etcdserverpb.KV/Txn"), write.Txn ?? throw MalformedWrite.ToException(), _transact).ConfigureAwait(false);
+                ContextFor("/etcdserverpb.KV/Txn"), write.Txn ?? throw MalformedWrite.ToException(), _txnHandler).ConfigureAwait(false);
         return result;
 
-        SessionWriteCallContext ContextFor(string method) => new(outerCall, method, id, deadline, token) { UsesReserve = write.UsesReserve };
+        SessionWriteCallContext ContextFor(string method) => new(outerCall, method, id, deadline, token) { UsesSpaceReserve = write.UsesReserve };
     }
 }

@@ -10,7 +10,7 @@ internal sealed class SnapshotStream : IAsyncDisposable
     private const int BufferBytesMax = 8 << 20;
     private const int SegmentBytes = 64 << 10;
 
-    private readonly CancellationTokenSource _stop;
+    private readonly CancellationTokenSource _stopSource;
     private readonly Pipe _pipe;
     private readonly TaskCompletionSource<long> _lengthSource = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly StoreImage _image;
@@ -22,7 +22,7 @@ internal sealed class SnapshotStream : IAsyncDisposable
         _pipe = new Pipe(new PipeOptions(
             pauseWriterThreshold: bufferBytes, resumeWriterThreshold: bufferBytes / 2, minimumSegmentSize: SegmentBytes,
             useSynchronizationContext: false));
-        (_image, _stop) = (image, stop);
+        (_image, _stopSource) = (image, stop);
         _writerTask = Task.Factory.StartNew(
             () => Write(folder, memoryBytesMax), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
@@ -57,11 +57,11 @@ internal sealed class SnapshotStream : IAsyncDisposable
     /// <summary>Stops the snapshot, even if it was not read to the end.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync().ConfigureAwait(false);
+        await _stopSource.CancelAsync().ConfigureAwait(false);
         await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
         await _writerTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _image.Dispose();
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
     private void Write(string folder, int? memoryBytesMax)
@@ -69,7 +69,7 @@ internal sealed class SnapshotStream : IAsyncDisposable
         ThreadPriorities.LowerCurrentThread();
         try
         {
-            using StoreImageEtcdContent content = new(_image, folder, _stop.Token, memoryBytesMax);
+            using StoreImageEtcdContent content = new(_image, folder, _stopSource.Token, memoryBytesMax);
             EtcdSnapshotWriter writer = new(content, []);
             _lengthSource.SetResult(writer.Length);
             using (Stream output = _pipe.Writer.AsStream(leaveOpen: true))

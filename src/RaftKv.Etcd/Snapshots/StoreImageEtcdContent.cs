@@ -91,7 +91,7 @@ internal sealed class StoreImageEtcdContent(StoreImage image, string folder, Can
     private void WriteKeys(BoltWriter writer)
     {
         if (_sortedVersions is null && !_hasSortFailed)
-            Sort();
+            SortVersions();
         if (_sortedVersions is not null)
             _sortedVersions.WriteTo(writer);
         else
@@ -100,7 +100,7 @@ internal sealed class StoreImageEtcdContent(StoreImage image, string folder, Can
 
     // Sorts the versions. If the disk has no room for the temporary file, the snapshot must still work, so it falls back to looking up each version
     // in revision order, which is slow.
-    private void Sort()
+    private void SortVersions()
     {
         VersionSorter sorter = sortBytesMax is { } limit
             ? VersionSorter.OnDisk(folder, Math.Min(SortBufferBytes, limit / 4))
@@ -138,10 +138,10 @@ internal sealed class StoreImageEtcdContent(StoreImage image, string folder, Can
     {
         foreach (ImageLease lease in _leases.OrderBy(lease => (ulong)lease.Id))
         {
-            Wire.Stored.Lease stored = new() { ID = lease.Id, TTL = (long)Math.Ceiling(lease.TimeToLive.TotalSeconds) };
+            Wire.Stored.Lease storedLease = new() { ID = lease.Id, TTL = (long)Math.Ceiling(lease.TimeToLive.TotalSeconds) };
             if (lease.Remaining < lease.TimeToLive)
-                stored.RemainingTTL = Math.Max(1, (long)Math.Ceiling(lease.Remaining.TotalSeconds));
-            writer.Add(ToBigEndian(lease.Id), stored.ToByteArray());
+                storedLease.RemainingTTL = Math.Max(1, (long)Math.Ceiling(lease.Remaining.TotalSeconds));
+            writer.Add(ToBigEndian(lease.Id), storedLease.ToByteArray());
         }
     }
 

@@ -35,8 +35,8 @@ internal static class AuthChangeReplayer
 
     private static Action<AuthData>? ChangeOf(InternalRaftRequest request, LogPosition position) => request switch
     {
-        { AuthEnable: not null } => AuthDataEditor.Enable,
-        { AuthDisable: not null } => AuthDataEditor.Disable,
+        { AuthEnable: not null } => AuthDataEditor.EnableAuth,
+        { AuthDisable: not null } => AuthDataEditor.DisableAuth,
         { AuthUserAdd: { } user } => WithRevisionBump(data => AuthDataEditor.AddUser(
             data, user.Name, user.Options?.NoPassword == true ? null : HashPassword(user.Password, user.HashedPassword, position))),
         { AuthUserDelete: { } user } => WithRevisionBump(data => AuthDataEditor.DeleteUser(data, user.Name)),
@@ -46,15 +46,16 @@ internal static class AuthChangeReplayer
         { AuthUserRevokeRole: { } revoke } => WithRevisionBump(data => AuthDataEditor.RevokeRole(data, revoke.Name, revoke.Role)),
         { AuthRoleAdd: { } role } => WithRevisionBump(data => AuthDataEditor.AddRole(data, role.Name)),
         { AuthRoleDelete: { } role } => WithRevisionBump(data => AuthDataEditor.DeleteRole(data, role.Role)),
-        { AuthRoleGrantPermission: { Perm: { } granted } role } => WithRevisionBump(data => AuthDataEditor.GrantPermission(data, role.Name, granted)),
+        { AuthRoleGrantPermission: { Perm: { } permission } role } => WithRevisionBump(
+            data => AuthDataEditor.GrantPermission(data, role.Name, permission)),
         { AuthRoleRevokePermission: { } revoke } => WithRevisionBump(
             data => AuthDataEditor.RevokePermission(data, revoke.Role, revoke.Key, revoke.RangeEnd)),
         _ => null,
     };
 
-    private static void Sort<T>(RepeatedField<T> items, Func<T, ByteString> name)
+    private static void Sort<T>(RepeatedField<T> items, Func<T, ByteString> getName)
     {
-        T[] sorted = [.. items.OrderBy(name, KeyPermissionChecker.BytewiseComparer)];
+        T[] sorted = [.. items.OrderBy(getName, KeyPermissionChecker.BytewiseComparer)];
         items.Clear();
         items.AddRange(sorted);
     }
@@ -62,12 +63,12 @@ internal static class AuthChangeReplayer
     private static Action<AuthData> WithRevisionBump(Action<AuthData> change) => data => AuthDataEditor.ApplyAndBumpRevision(data, change);
 
     // etcd 3.4 logs passwords in plain text. All members must compute the same hash, so the salt is derived from the log position and the password.
-    private static ByteString HashPassword(string password, string hashed, LogPosition position)
+    private static ByteString HashPassword(string password, string hashedPassword, LogPosition position)
     {
-        if (hashed.Length > 0)
-            return AuthDataEditor.DecodeHash(hashed);
+        if (hashedPassword.Length > 0)
+            return AuthDataEditor.DecodeHash(hashedPassword);
         byte[] seed = SHA256.HashData(Encoding.UTF8.GetBytes($"{position.Term} {position.Index} {password}"));
-        string salt = string.Concat(seed.Take(SaltLength).Select(letter => SaltAlphabet[letter % SaltAlphabet.Length]));
+        string salt = string.Concat(seed.Take(SaltLength).Select(seedByte => SaltAlphabet[seedByte % SaltAlphabet.Length]));
         return ByteString.CopyFromUtf8(BCrypt.Net.BCrypt.HashPassword(password, $"$2a${BcryptCost}${salt}"));
     }
 }

@@ -36,43 +36,43 @@ internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
     }
 
     /// <summary>Converts an etcd alarm. As in etcd, it stays active until it is disarmed.</summary>
-    public static StoreAlarm ToStoreAlarm(ulong member, AlarmType type) =>
-        new() { Kind = (AlarmKind)type, Member = EtcdIds.Node(member), EndsByItself = false };
+    public static StoreAlarm ToStoreAlarm(ulong memberId, AlarmType type) =>
+        new() { Kind = (AlarmKind)type, Member = EtcdIds.Node(memberId), EndsByItself = false };
 
     private void ImportKeys(Action<long>? progress, long revisionBump)
     {
-        KeyCursor versions = new(database);
+        KeyCursor versionCursor = new(database);
         long newestRevision = 1;
-        for (long count = 1; versions.MoveNext(); count++)
+        for (long count = 1; versionCursor.MoveNext(); count++)
         {
-            newestRevision = versions.Revision;
+            newestRevision = versionCursor.Revision;
             if (count % VersionsPerProgressReport == 0)
                 progress?.Invoke(count);
-            if (versions.Key.IsEmpty)
+            if (versionCursor.Key.IsEmpty)
                 continue;
-            CheckKeyLength(versions);
+            CheckKeyLength(versionCursor);
             load.Add(new StoredVersion
             {
-                Key = versions.Key,
-                Value = versions.Value,
-                Revision = versions.Revision,
-                Order = versions.Order,
-                CreateRevision = versions.CreateRevision,
-                Version = versions.IsDeletion ? 0 : versions.Version,
-                Lease = versions.Lease,
+                Key = versionCursor.Key,
+                Value = versionCursor.Value,
+                Revision = versionCursor.Revision,
+                Order = versionCursor.Order,
+                CreateRevision = versionCursor.CreateRevision,
+                Version = versionCursor.IsDeletion ? 0 : versionCursor.Version,
+                Lease = versionCursor.Lease,
             });
         }
-        long compacted = EtcdDatabase.CompactedRevision(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta));
-        newestRevision = checked(Math.Max(newestRevision, compacted) + revisionBump);
-        load.EndVersions(newestRevision, revisionBump > 0 ? newestRevision : compacted);
+        long compactedRevision = EtcdDatabase.CompactedRevision(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta));
+        newestRevision = checked(Math.Max(newestRevision, compactedRevision) + revisionBump);
+        load.EndVersions(newestRevision, revisionBump > 0 ? newestRevision : compactedRevision);
     }
 
-    private void CheckKeyLength(KeyCursor versions)
+    private void CheckKeyLength(KeyCursor versionCursor)
     {
-        if (versions.Key.Length <= MvccStore.KeyBytesMax)
+        if (versionCursor.Key.Length <= MvccStore.KeyBytesMax)
             return;
         throw new EtcdFileException(
-            database.Path, $"holds a key of {versions.Key.Length} bytes, put at revision {versions.Revision}, but RaftKv allows at most "
+            database.Path, $"holds a key of {versionCursor.Key.Length} bytes, put at revision {versionCursor.Revision}, but RaftKv allows at most "
                 + $"{MvccStore.KeyBytesMax}. Start etcd again, delete the key and compact the history.");
     }
 
@@ -98,7 +98,7 @@ internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
         Dictionary<string, byte[]> authSettings = EtcdDatabase.ReadSmall(database, EtcdDatabase.Auth);
         AuthData data = new()
         {
-            Enabled = authSettings.TryGetValue("authEnabled", out byte[]? enabled) && enabled is [1],
+            Enabled = authSettings.TryGetValue("authEnabled", out byte[]? enabledValue) && enabledValue is [1],
             Revision = Math.Max(1, EtcdDatabase.NumberIn(authSettings, "authRevision")),
         };
         data.Users.AddRange(ReadBucketValues(EtcdDatabase.Users).Select(value => Parse(User.Parser, EtcdDatabase.Users, value)));

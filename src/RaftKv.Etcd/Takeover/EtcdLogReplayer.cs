@@ -52,12 +52,12 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
         {
             return request switch
             {
-                { Put: { } put } => Handled(
+                { Put: { } put } => TreatAsHandled(
                     load.Run(position, Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(StripReads(put))))),
-                { DeleteRange: { } delete } => Handled(load.Run(position, Operation.Delete(WireConverter.Range(delete.Key, delete.RangeEnd)))),
-                { Txn: { } transaction } => Handled(load.Run(position, Operation.Nested(TxnRequestConverter.Read(StripReads(transaction))))),
-                { Compaction: { } compaction } => Handled(load.Compact(position, compaction.Revision)),
-                { LeaseRevoke: { } revoke } => Handled(load.EndLease(position, revoke.ID)),
+                { DeleteRange: { } delete } => TreatAsHandled(load.Run(position, Operation.Delete(WireConverter.Range(delete.Key, delete.RangeEnd)))),
+                { Txn: { } transaction } => TreatAsHandled(load.Run(position, Operation.Nested(TxnRequestConverter.Read(StripReads(transaction))))),
+                { Compaction: { } compaction } => TreatAsHandled(load.Compact(position, compaction.Revision)),
+                { LeaseRevoke: { } revoke } => TreatAsHandled(load.EndLease(position, revoke.ID)),
                 { LeaseGrant: { } grant } => TryGrantLease(position, grant),
                 { LeaseCheckpoint: { } checkpoint } => TryCheckpointLeases(position, checkpoint),
                 { Alarm: { Action: not AlarmRequest.Types.AlarmAction.Get } alarm } => TrySetAlarm(position, alarm),
@@ -71,14 +71,14 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
     }
 
     // Ignores a result and returns true: the StoreLoad has recorded the entry's position, whether or not the entry changed anything.
-    private static bool Handled(bool _) => true;
+    private static bool TreatAsHandled(bool _) => true;
 
     private bool TryGrantLease(LogPosition position, LeaseGrantRequest grant)
     {
         if (load.HasLease(grant.ID) || grant.TTL > ILeases.TimeToLiveMax.TotalSeconds)
             return false;
-        TimeSpan requested = TimeSpan.FromSeconds(Math.Max(0, grant.TTL));
-        TimeSpan timeToLive = requested < leaseTimeMin ? leaseTimeMin : requested;
+        TimeSpan requestedTtl = TimeSpan.FromSeconds(Math.Max(0, grant.TTL));
+        TimeSpan timeToLive = requestedTtl < leaseTimeMin ? leaseTimeMin : requestedTtl;
         load.SetLeases(position, new ImageLease(grant.ID, timeToLive, timeToLive));
         return true;
     }

@@ -50,16 +50,16 @@ public static class EtcdTakeover
             EtcdLogReplayer replayer = new(source, load, leaseTimeMin);
             foreach (EtcdLogEntry entry in source.Entries.TakeWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
-            LogPosition committed = ToLogPosition(source.KnownTerm, source.Known);
-            load.SetRecord(committed, MemberRegistry.RecordName, ToMemberList(source).ToByteArray());
-            load.BeginUndecided(committed);
+            LogPosition committedPosition = ToLogPosition(source.KnownTerm, source.Known);
+            load.SetRecord(committedPosition, MemberRegistry.RecordName, ToMemberList(source).ToByteArray());
+            load.BeginUndecided(committedPosition);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
             summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(MemberRegistry.RecordName))
             {
                 StoreBytesUsed = load.UsedBytes,
             };
-            return (committed, new Term((long)Math.Max(source.Log.State.Term, source.Log.LastTerm)));
+            return (committedPosition, new Term((long)Math.Max(source.Log.State.Term, source.Log.LastTerm)));
         });
         return summary!;
     }
@@ -84,10 +84,10 @@ public static class EtcdTakeover
         {
             new EtcdDatabaseImporter(snapshot.Database, load).Import(null, revisionBump);
             RestoredStateCleaner.RemoveOldClusterState(load.Batch);
-            LogPosition first = ToLogPosition(1, 1);
-            load.BeginUndecided(first);
+            LogPosition firstPosition = ToLogPosition(1, 1);
+            load.BeginUndecided(firstPosition);
             revision = load.Revision;
-            return (first, first.Term);
+            return (firstPosition, firstPosition.Term);
         });
         return revision;
     }

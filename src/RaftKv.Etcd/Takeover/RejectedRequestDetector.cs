@@ -36,7 +36,7 @@ internal sealed class RejectedRequestDetector(StoreLoad load)
             return false;
         User? user = AuthStore.FindUser(data, request.Header?.Username ?? "");
         if (AuthChangeReplayer.IsAuthChange(request))
-            return user is null || !user.Roles.Contains(AuthStore.Root);
+            return user is null || !user.Roles.Contains(AuthStore.RootName);
         (Kind Right, ByteString Key, ByteString RangeEnd)[] permissions =
         [
             .. RequiredPermissions.Of((object?)request.Put ?? (object?)request.DeleteRange ?? (object?)request.Txn ?? request),
@@ -49,7 +49,7 @@ internal sealed class RejectedRequestDetector(StoreLoad load)
                 || !Array.TrueForAll(permissions, needed => KeyPermissionChecker.IsAllowed(data, user, needed.Right, needed.Key, needed.RangeEnd)));
     }
 
-    private IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> LeaseKeyPermissions(long lease) => lease == 0
+    private IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> LeaseKeyPermissions(long leaseId) => leaseId == 0
         ? []
-        : load.KeysOfLease(lease).Select(key => (Kind.Write, WireConverter.ToByteString(key), ByteString.Empty));
+        : load.KeysOfLease(leaseId).Select(key => (Kind.Write, WireConverter.ToByteString(key), ByteString.Empty));
 }

@@ -16,16 +16,16 @@ internal sealed class ApiMetrics
     private static readonly string[] MethodAndCodeLabels = ["grpc_code", .. MethodLabels];
     private static readonly double[] DurationBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-    private readonly ConcurrentDictionary<string, GrpcMethodMetrics> _methods = [];
+    private readonly ConcurrentDictionary<string, GrpcMethodMetrics> _metricsByMethod = [];
     private readonly ConcurrentDictionary<(string Type, string Version), StripedCounter> _requestsByClientVersion = [];
     private readonly ConcurrentBag<StripedCounter> _counters = [];
     private readonly Counter _startedCalls;
     private readonly Counter _handledCalls;
     private readonly Counter _receivedMessages;
     private readonly Counter _sentMessages;
-    private readonly Counter _requests;
-    private readonly Histogram? _durations;
-    private readonly OperationMetrics _operations;
+    private readonly Counter _clientRequests;
+    private readonly Histogram? _callDurations;
+    private readonly OperationMetrics _operationMetrics;
 
     /// <param name="factory">Creates the metrics.</param>
     /// <param name="measuresDurations">Whether the duration of each call is measured, which costs a histogram for each method.</param>
@@ -35,14 +35,14 @@ internal sealed class ApiMetrics
         _handledCalls = factory.CreateCounter("grpc_server_handled_total", "Calls completed, by status code.", MethodAndCodeLabels);
         _receivedMessages = factory.CreateCounter("grpc_server_msg_received_total", "Messages received from clients.", MethodLabels);
         _sentMessages = factory.CreateCounter("grpc_server_msg_sent_total", "Messages sent to clients.", MethodLabels);
-        _requests = factory.CreateCounter(
+        _clientRequests = factory.CreateCounter(
             "etcd_server_client_requests_total", "Calls by type and client API version.", "client_api_version", "type");
         ReceivedBytes = AddCounter(factory.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients."));
         SentBytes = AddCounter(factory.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients."));
         SlowRequests = AddCounter(factory.CreateCounter("etcd_server_slow_apply_total", "Requests for keys that took longer than expected."));
-        _operations = new OperationMetrics(factory, AddCounter);
+        _operationMetrics = new OperationMetrics(factory, AddCounter);
         HistogramConfiguration buckets = new() { Buckets = DurationBuckets };
-        _durations = measuresDurations
+        _callDurations = measuresDurations
             ? factory.CreateHistogram("grpc_server_handling_seconds", "How long calls took.", MethodLabels, buckets)
             : null;
     }
@@ -56,16 +56,18 @@ internal sealed class ApiMetrics
     /// <summary>Registers a method at startup, so that its counters begin at zero.</summary>
     /// <param name="path">The method's path.</param>
     /// <param name="type">The <c>grpc_type</c> label, such as <c>unary</c>.</param>
-    public void RegisterMethod(string path, string type) => _methods[path] = CreateMethodMetrics(path, type);
+    public void RegisterMethod(string path, string type) => _metricsByMethod[path] = CreateMethodMetrics(path, type);
 
     /// <summary>Records the start of a call. Dispose of the result to record its end.</summary>
     public CallMetricsRecorder BeginCall(ServerCallContext context)
     {
-        GrpcMethodMetrics method = _methods[context.Method];
-        method.StartedCalls.Add();
-        RequestCounter(method.Type, context.GetHeader("client-api-version") ?? UnknownVersion).Add();
+        GrpcMethodMetrics methodMetrics = _metricsByMethod[context.Method];
+        methodMetrics.StartedCalls.Add();
+        RequestCounter(methodMetrics.MethodType, context.GetHeader("client-api-version") ?? UnknownVersion).Add();
         return new CallMetricsRecorder(
-            method, _operations, context is GatewayCallContext ? (ReceivedBytes, SentBytes) : default, GrpcCallTracer.Begin(context));
+            methodMetrics, _operationMetrics, context is GatewayCallContext
+                ? (ReceivedBytes, SentBytes)
+                : default, GrpcCallTracer.StartSpan(context));
     }
 
     /// <summary>Brings the metrics up to date.</summary>
@@ -77,22 +79,24 @@ internal sealed class ApiMetrics
 
     // Clients control this header, so the number of distinct label values is capped.
     private StripedCounter RequestCounter(string type, string version) =>
-        _requestsByClientVersion.TryGetValue((type, version), out StripedCounter? known) ? known : _requestsByClientVersion.GetOrAdd(
+        _requestsByClientVersion.TryGetValue((type, version), out StripedCounter? existingCounter)
+            ? existingCounter
+            : _requestsByClientVersion.GetOrAdd(
             (type, _requestsByClientVersion.Count < ClientVersionsMax ? version : UnknownVersion),
-            key => AddCounter(_requests.WithLabels(key.Version, key.Type == "unary" ? key.Type : "stream")));
+            key => AddCounter(_clientRequests.WithLabels(key.Version, key.Type == "unary" ? key.Type : "stream")));
 
     private GrpcMethodMetrics CreateMethodMetrics(string path, string type)
     {
         string[] parts = path.Split('/');
         (string service, string method) = (parts[^2], parts[^1]);
-        Histogram.Child? durations = _durations?.WithLabels(method, service, type);
+        Histogram.Child? durations = _callDurations?.WithLabels(method, service, type);
         Action<StatusCode, double>? recordDuration = durations is null ? null : (_, seconds) => durations.Observe(seconds);
         return new GrpcMethodMetrics(
             type,
             AddCounter(_startedCalls.WithLabels(method, service, type)),
             AddCounter(_receivedMessages.WithLabels(method, service, type)),
             AddCounter(_sentMessages.WithLabels(method, service, type)),
-            _operations.CompletionCallbackFor(method) + recordDuration,
+            _operationMetrics.CompletionCallbackFor(method) + recordDuration,
             code => AddCounter(_handledCalls.WithLabels(code == StatusCode.Cancelled ? "Canceled" : code.ToString(), method, service, type)));
     }
 

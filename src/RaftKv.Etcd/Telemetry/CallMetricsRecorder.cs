@@ -36,7 +36,7 @@ internal sealed class CallMetricsRecorder(
     public void Dispose()
     {
         method.OnCompleted?.Invoke(Code, TimeProvider.System.GetElapsedTime(_startTimestamp).TotalSeconds);
-        GrpcCallTracer.End(span, Code);
+        GrpcCallTracer.EndSpan(span, Code);
         method.HandledCounter(Code).Add();
     }
 

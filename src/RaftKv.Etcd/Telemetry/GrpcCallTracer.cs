@@ -10,7 +10,7 @@ internal static class GrpcCallTracer
     private static readonly ActivitySource Source = new("RaftKv.Etcd");
 
     /// <summary>Starts a call's span as part of the client's trace. Returns null if there is no listener.</summary>
-    public static Activity? Begin(ServerCallContext context)
+    public static Activity? StartSpan(ServerCallContext context)
     {
         if (!Source.HasListeners())
             return null;
@@ -24,7 +24,7 @@ internal static class GrpcCallTracer
         return span;
     }
 
-    public static void End(Activity? span, StatusCode code)
+    public static void EndSpan(Activity? span, StatusCode code)
     {
         // The other codes are client errors, which do not mark a server span as failed.
         if (code is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented or StatusCode.Internal or StatusCode.Unavailable

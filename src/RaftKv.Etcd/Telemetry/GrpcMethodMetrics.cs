@@ -17,11 +17,11 @@ internal sealed class GrpcMethodMetrics
         string type, StripedCounter started, StripedCounter received, StripedCounter sent, Action<StatusCode, double>? onCompleted,
         Func<StatusCode, StripedCounter> handled)
     {
-        (Type, StartedCalls, ReceivedMessages, SentMessages, OnCompleted) = (type, started, received, sent, onCompleted);
+        (MethodType, StartedCalls, ReceivedMessages, SentMessages, OnCompleted) = (type, started, received, sent, onCompleted);
         _handledByCode = [.. Enum.GetValues<StatusCode>().Order().Select(handled)];
     }
 
-    public string Type { get; }
+    public string MethodType { get; }
 
     public StripedCounter StartedCalls { get; }
 

@@ -9,18 +9,20 @@ namespace RaftKv.Etcd.Telemetry;
 /// counts a write on every member that applies it.
 /// </summary>
 /// <param name="factory">Creates the metrics.</param>
-/// <param name="wrap">Wraps a metric in a <see cref="StripedCounter"/>.</param>
-internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, StripedCounter> wrap)
+/// <param name="createStriped">Wraps a metric in a <see cref="StripedCounter"/>.</param>
+internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, StripedCounter> createStriped)
 {
-    private readonly StripedCounter _puts = wrap(factory.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
-    private readonly StripedCounter _ranges = wrap(factory.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
-    private readonly StripedCounter _legacyRanges = wrap(factory.CreateCounter("etcd_debugging_mvcc_range_total",
+    private readonly StripedCounter _puts = createStriped(factory.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
+    private readonly StripedCounter _ranges = createStriped(factory.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
+    private readonly StripedCounter _legacyRanges = createStriped(factory.CreateCounter("etcd_debugging_mvcc_range_total",
         "Ranges, also within transactions (older metric name)."));
-    private readonly StripedCounter _deletes = wrap(
+    private readonly StripedCounter _deletes = createStriped(
         factory.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
-    private readonly StripedCounter _transactions = wrap(factory.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
-    private readonly StripedCounter _events = wrap(factory.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
-    private readonly StripedCounter _renewals = wrap(factory.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
+    private readonly StripedCounter _transactions = createStriped(factory.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
+    private readonly StripedCounter _watchEvents = createStriped(
+        factory.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
+    private readonly StripedCounter _leaseRenewals = createStriped(
+        factory.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
     private readonly Gauge _putBytes = factory.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values that were put.");
     private readonly Counter _promotions = factory.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
     private readonly Counter _promotionFailures = factory.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");
@@ -87,26 +89,27 @@ internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, Str
                 _transactions.Add();
                 for (int index = 0; index < txnResponse.Responses.Count; index++)
                 {
-                    (RequestOp executed, ResponseOp inner) =
+                    (RequestOp executedRequest, ResponseOp innerResponse) =
                         ((txnResponse.Succeeded ? txnRequest.Success : txnRequest.Failure)[index], txnResponse.Responses[index]);
                     RecordResponse(
-                        (object?)executed.RequestPut ?? executed.RequestTxn,
-                        inner.ResponsePut ?? inner.ResponseRange ?? inner.ResponseDeleteRange ?? (object)inner.ResponseTxn);
+                        (object?)executedRequest.RequestPut ?? executedRequest.RequestTxn,
+                        innerResponse.ResponsePut
+                            ?? innerResponse.ResponseRange ?? innerResponse.ResponseDeleteRange ?? (object)innerResponse.ResponseTxn);
                 }
                 break;
             case WatchResponse watch:
-                _events.Add(watch.Events.Count);
+                _watchEvents.Add(watch.Events.Count);
                 break;
             case LeaseKeepAliveResponse { TTL: > 0 }:
-                _renewals.Add();
+                _leaseRenewals.Add();
                 break;
         }
     }
 
     private static Action<StatusCode, double> ObserveBySuccess(Func<string, IHistogram> histogramFor)
     {
-        (IHistogram succeeded, IHistogram failed) = (histogramFor("true"), histogramFor("false"));
-        return (code, seconds) => (code == StatusCode.OK ? succeeded : failed).Observe(seconds);
+        (IHistogram successHistogram, IHistogram failureHistogram) = (histogramFor("true"), histogramFor("false"));
+        return (code, seconds) => (code == StatusCode.OK ? successHistogram : failureHistogram).Observe(seconds);
     }
 
     private Action<StatusCode, double> StreamFailureCounter(string api)

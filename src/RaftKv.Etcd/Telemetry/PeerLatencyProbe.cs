@@ -19,7 +19,7 @@ internal sealed class PeerLatencyProbe(MemberRegistry members, EtcdMetrics metri
         {
             while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
             {
-                foreach (Member peer in members.List().Where(member => member.ID != members.LocalId && member.ClientURLs.Count > 0))
+                foreach (Member peer in members.List().Where(member => member.ID != members.LocalMemberId && member.ClientURLs.Count > 0))
                     await MeasureAsync(peer, stoppingToken).ConfigureAwait(false);
             }
         }
@@ -34,13 +34,13 @@ internal sealed class PeerLatencyProbe(MemberRegistry members, EtcdMetrics metri
         if (PeerUrl.Address(peer.ClientURLs[0]) is not { } address)
             return;
         using CancellationTokenSource timeout = new(ConnectTimeout, time);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
         using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
-        long start = time.GetTimestamp();
+        long startedAt = time.GetTimestamp();
         try
         {
-            await socket.ConnectAsync(address, linked.Token).ConfigureAwait(false);
-            metrics.Peers.RecordRoundTrip(peer.ID, time.GetElapsedTime(start));
+            await socket.ConnectAsync(address, linkedSource.Token).ConfigureAwait(false);
+            metrics.Peers.RecordRoundTrip(peer.ID, time.GetElapsedTime(startedAt));
         }
         catch (Exception e) when (!stopping.IsCancellationRequested && e is SocketException or OperationCanceledException)
         {

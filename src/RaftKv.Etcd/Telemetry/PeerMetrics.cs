@@ -10,7 +10,7 @@ internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
     private readonly Counter _sentBytes = factory.CreateCounter("etcd_network_peer_sent_bytes_total", "Bytes sent to a member.", "To");
     private readonly Counter _receivedBytes = factory.CreateCounter(
         "etcd_network_peer_received_bytes_total", "Bytes received from a member.", "From");
-    private readonly Counter _failures = factory.CreateCounter("etcd_network_peer_sent_failures_total", "Failures to send to a member.", "To");
+    private readonly Counter _sendFailures = factory.CreateCounter("etcd_network_peer_sent_failures_total", "Failures to send to a member.", "To");
     private readonly Gauge _knownPeers = factory.CreateGauge("etcd_network_known_peers", "1 for each member.", "Local", "Remote");
 
     private readonly Gauge _activePeers =
@@ -24,32 +24,32 @@ internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
         new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0001, 2, 16) });
 
     // Keyed by node ID. The etcd IDs are looked up at scrape time, because a new member learns them only after its first messages.
-    private readonly ConcurrentDictionary<long, PeerTrafficCounters> _traffic = [];
+    private readonly ConcurrentDictionary<long, PeerTrafficCounters> _trafficByPeer = [];
 
-    public static string LabelOf(ulong member) => member.ToString("x", null);
+    public static string LabelOf(ulong memberId) => memberId.ToString("x", null);
 
-    public void RecordRoundTrip(ulong member, TimeSpan elapsed) => _roundTrips.WithLabels(LabelOf(member)).Observe(elapsed.TotalSeconds);
+    public void RecordRoundTrip(ulong memberId, TimeSpan elapsed) => _roundTrips.WithLabels(LabelOf(memberId)).Observe(elapsed.TotalSeconds);
 
-    public void RecordSent(long peer, long bytes) => Interlocked.Add(ref TrafficOf(peer).SentBytes, bytes);
+    public void RecordSent(long peerId, long bytes) => Interlocked.Add(ref TrafficOf(peerId).SentBytes, bytes);
 
-    public void RecordReceived(long peer, long bytes)
+    public void RecordReceived(long peerId, long bytes)
     {
-        PeerTrafficCounters traffic = TrafficOf(peer);
+        PeerTrafficCounters traffic = TrafficOf(peerId);
         Interlocked.Add(ref traffic.ReceivedBytes, bytes);
-        Volatile.Write(ref traffic.Active, 1);
+        Volatile.Write(ref traffic.ActiveFlag, 1);
     }
 
-    public void RecordFailure(long peer)
+    public void RecordFailure(long peerId)
     {
-        PeerTrafficCounters traffic = TrafficOf(peer);
-        Interlocked.Increment(ref traffic.Failures);
-        Interlocked.Add(ref traffic.Disconnects, Interlocked.Exchange(ref traffic.Active, 0));
+        PeerTrafficCounters traffic = TrafficOf(peerId);
+        Interlocked.Increment(ref traffic.FailureCount);
+        Interlocked.Add(ref traffic.DisconnectCount, Interlocked.Exchange(ref traffic.ActiveFlag, 0));
     }
 
     /// <summary>Updates the metrics. A member's series exist from when it is added until it is removed, so that its counters begin at zero.</summary>
     public void Publish()
     {
-        string localLabel = LabelOf(members.LocalId);
+        string localLabel = LabelOf(members.LocalMemberId);
         Dictionary<string, long> nodeIdsByLabel = members.List().ToDictionary(member => LabelOf(member.ID), member => EtcdIds.Node(member.ID).Value);
         foreach ((string name, long node) in nodeIdsByLabel)
         {
@@ -59,9 +59,9 @@ internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
             PeerTrafficCounters traffic = TrafficOf(node);
             _sentBytes.WithLabels(name).IncTo(traffic.SentBytes);
             _receivedBytes.WithLabels(name).IncTo(traffic.ReceivedBytes);
-            _failures.WithLabels(name).IncTo(traffic.Failures);
-            _disconnects.WithLabels(localLabel, name).IncTo(traffic.Disconnects);
-            _activePeers.WithLabels(localLabel, name).Set(traffic.Active);
+            _sendFailures.WithLabels(name).IncTo(traffic.FailureCount);
+            _disconnects.WithLabels(localLabel, name).IncTo(traffic.DisconnectCount);
+            _activePeers.WithLabels(localLabel, name).Set(traffic.ActiveFlag);
             _roundTrips.WithLabels(name);
         }
         foreach (string[] staleLabels in _knownPeers.GetAllLabelValues().Where(
@@ -70,20 +70,20 @@ internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
             _knownPeers.RemoveLabelled(staleLabels);
             _activePeers.RemoveLabelled(staleLabels);
             _disconnects.RemoveLabelled(staleLabels);
-            foreach (Counter counter in (Counter[])[_sentBytes, _receivedBytes, _failures])
+            foreach (Counter counter in (Counter[])[_sentBytes, _receivedBytes, _sendFailures])
                 counter.RemoveLabelled(staleLabels[1]);
             _roundTrips.RemoveLabelled(staleLabels[1]);
         }
     }
 
-    private PeerTrafficCounters TrafficOf(long peer) => _traffic.GetOrAdd(peer, static _ => new PeerTrafficCounters());
+    private PeerTrafficCounters TrafficOf(long peerId) => _trafficByPeer.GetOrAdd(peerId, static _ => new PeerTrafficCounters());
 
     private sealed class PeerTrafficCounters
     {
         public long SentBytes;
         public long ReceivedBytes;
-        public long Failures;
-        public long Disconnects;
-        public int Active;
+        public long FailureCount;
+        public long DisconnectCount;
+        public int ActiveFlag;
     }
 }

@@ -11,7 +11,7 @@ internal sealed class ServerMetrics : IDisposable
     // etcd's threshold for a slow read.
     private const double SlowReadSeconds = 0.5;
 
-    private static readonly ReadOptions LocalRead = new() { Serializable = true };
+    private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
     private readonly MetricFactory _factory;
     private readonly KeyValueStore _store;
@@ -21,7 +21,7 @@ internal sealed class ServerMetrics : IDisposable
     private readonly MeterListener _listener = new();
 
     // The handlers for the library's instruments, by instrument name. Each receives the value, the outcome tag and the peer tag.
-    private readonly Dictionary<string, Action<double, string, long>> _handlers = [];
+    private readonly Dictionary<string, Action<double, string, long>> _handlersByInstrument = [];
     private readonly List<Action<KeyValueStoreStatus>> _publishers = [];
 
     public ServerMetrics(MetricFactory factory, KeyValueStore store, MemberRegistry members, AuthStore users, PeerMetrics peers, EtcdApiOptions api)
@@ -39,12 +39,12 @@ internal sealed class ServerMetrics : IDisposable
             "etcd_debugging_auth_revision", "How often users and roles were changed.", status => status.Fault is null ? users.Current.Revision : 0);
         AddInfoGauge("etcd_server_version", "server_version", () => api.Version);
         AddInfoGauge("etcd_cluster_version", "cluster_version", () => api.ReportedVersion.ToString(2));
-        AddInfoGauge("etcd_server_id", "server_id", () => PeerMetrics.LabelOf(members.LocalId));
+        AddInfoGauge("etcd_server_id", "server_id", () => PeerMetrics.LabelOf(members.LocalMemberId));
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             // Listen only to this store's instruments, because other stores may run in the same process.
             if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node"
-                && _handlers.TryGetValue(instrument.Name, out Action<double, string, long>? handler)
+                && _handlersByInstrument.TryGetValue(instrument.Name, out Action<double, string, long>? handler)
                 && instrument.Meter.Tags?.Any(tag => tag.Key == "raftkv.node" && Equals(tag.Value, node)) == true)
                 listener.EnableMeasurementEvents(instrument, handler);
         };
@@ -65,13 +65,13 @@ internal sealed class ServerMetrics : IDisposable
         _listener.RecordObservableInstruments();
         if (status is not { Fault: null, IsRebuilding: false })
             return;
-        string[][] active = [.. _store.Alarms.Current
+        string[][] activeAlarmLabels = [.. _store.Alarms.Current
             .Select(alarm => new[] { alarm.Kind.ToString().ToUpperInvariant(), PeerMetrics.LabelOf(_members.IdOf(alarm.Member)) })];
-        foreach (string[] alarm in _alarms.GetAllLabelValues().Concat(active).ToArray())
-            _alarms.WithLabels(alarm).Set(active.Any(alarm.SequenceEqual) ? 1 : 0);
+        foreach (string[] alarm in _alarms.GetAllLabelValues().Concat(activeAlarmLabels).ToArray())
+            _alarms.WithLabels(alarm).Set(activeAlarmLabels.Any(alarm.SequenceEqual) ? 1 : 0);
         try
         {
-            _keyCount.Set(await _store.CountAsync(KeyRange.All, LocalRead, cancellationToken).ConfigureAwait(false));
+            _keyCount.Set(await _store.CountAsync(KeyRange.All, LocalReadOptions, cancellationToken).ConfigureAwait(false));
         }
         catch (RaftKvException)
         {
@@ -87,32 +87,32 @@ internal sealed class ServerMetrics : IDisposable
         AddGauge("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.IsLearner ? 1 : 0);
         AddGauge("etcd_server_proposals_committed_total", "The last entry that is committed.", status => status.Committed.Value);
         AddGauge("etcd_server_proposals_applied_total", "The last entry that was applied.", status => status.Applied.Value);
-        Gauge pending = _factory.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
-        _handlers["raftkv.proposals.pending"] = (value, _, _) => pending.Set(value);
-        Counter failed = _factory.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed.");
-        _handlers["raftkv.proposals"] = (value, outcome, _) => failed.Inc(outcome == "applied" ? 0 : value);
+        Gauge pendingWrites = _factory.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
+        _handlersByInstrument["raftkv.proposals.pending"] = (value, _, _) => pendingWrites.Set(value);
+        Counter failedWrites = _factory.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed.");
+        _handlersByInstrument["raftkv.proposals"] = (value, outcome, _) => failedWrites.Inc(outcome == "applied" ? 0 : value);
         Counter failedReads = _factory.CreateCounter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.");
-        _handlers["raftkv.reads"] = (value, outcome, _) => failedReads.Inc(outcome == "confirmed" ? 0 : value);
+        _handlersByInstrument["raftkv.reads"] = (value, outcome, _) => failedReads.Inc(outcome == "confirmed" ? 0 : value);
         Counter slowReads = _factory.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");
-        _handlers["raftkv.read.duration"] = (value, _, _) => slowReads.Inc(value < SlowReadSeconds ? 0 : 1);
+        _handlersByInstrument["raftkv.read.duration"] = (value, _, _) => slowReads.Inc(value < SlowReadSeconds ? 0 : 1);
         Counter leaderChanges = _factory.CreateCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
         leaderChanges.Inc(_store.Leader is null ? 0 : 1);
-        _handlers["raftkv.leader.changes"] = (value, _, _) => leaderChanges.Inc(value);
+        _handlersByInstrument["raftkv.leader.changes"] = (value, _, _) => leaderChanges.Inc(value);
     }
 
-    private void AddStoreMetrics(long quota)
+    private void AddStoreMetrics(long quotaBytes)
     {
-        AddGauge("etcd_server_quota_backend_bytes", "The store's quota.", _ => quota);
+        AddGauge("etcd_server_quota_backend_bytes", "The store's quota.", _ => quotaBytes);
         AddGauge("etcd_mvcc_db_total_size_in_bytes", "The size of the store's file.", status => status.StoreBytes);
         AddGauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of the store's file that is in use.", status => status.StoreBytesUsed);
         AddGauge("etcd_debugging_mvcc_current_revision", "The newest revision.", status => status.Revision);
         AddGauge("etcd_debugging_mvcc_compact_revision", "The last revision that was compacted.",
             status => status.CompactedRevision == 0 ? -1 : status.CompactedRevision);
-        (long Revision, long At) compacted = (_store.Status.CompactedRevision, 0);
+        (long Revision, long At) lastCompaction = (_store.Status.CompactedRevision, 0);
         AddGauge("etcd_debugging_mvcc_db_compaction_last", "The time of the first scrape after the last compaction, in seconds since 1970.",
-            status => compacted.Revision == status.CompactedRevision
-                ? compacted.At
-                : (compacted = (status.CompactedRevision, TimeProvider.System.GetUtcNow().ToUnixTimeSeconds())).At);
+            status => lastCompaction.Revision == status.CompactedRevision
+                ? lastCompaction.At
+                : (lastCompaction = (status.CompactedRevision, TimeProvider.System.GetUtcNow().ToUnixTimeSeconds())).At);
         AddGauge("etcd_debugging_mvcc_pending_events_total", "Always 0: nothing is queued for a watch.", _ => 0);
         if (_store.BackupStatus is not null)
         {
@@ -120,70 +120,74 @@ internal sealed class ServerMetrics : IDisposable
             AddGauge("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
         }
         AddGauge("etcd_disk_defrag_inflight", "Always 0: space is reclaimed in the background.", _ => 0);
-        Histogram commits = CreateDurationHistogram("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
-        _handlers["raftkv.apply.duration"] = (value, _, _) => commits.Observe(value);
+        Histogram commitDurations = CreateDurationHistogram("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
+        _handlersByInstrument["raftkv.apply.duration"] = (value, _, _) => commitDurations.Observe(value);
     }
 
     private void AddLeaseMetrics()
     {
-        Counter granted = _factory.CreateCounter("etcd_debugging_lease_granted_total", "Leases that were granted.");
+        Counter grantedLeases = _factory.CreateCounter("etcd_debugging_lease_granted_total", "Leases that were granted.");
         Histogram leaseTtls = OperationMetrics.CreateSecondsHistogram(_factory, "etcd_debugging_lease_ttl_total",
             "The time to live of granted leases, in seconds.", 1, 24);
-        _handlers["raftkv.lease.granted"] = (value, _, _) =>
+        _handlersByInstrument["raftkv.lease.granted"] = (value, _, _) =>
         {
-            granted.Inc();
+            grantedLeases.Inc();
             leaseTtls.Observe(value);
         };
-        Counter ended = _factory.CreateCounter("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired.");
-        _handlers["raftkv.lease.ended"] = (value, _, _) => ended.Inc(value);
-        Counter expired = _factory.CreateCounter("etcd_debugging_server_lease_expired_total",
+        Counter endedLeases = _factory.CreateCounter("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired.");
+        _handlersByInstrument["raftkv.lease.ended"] = (value, _, _) => endedLeases.Inc(value);
+        Counter expiredLeases = _factory.CreateCounter("etcd_debugging_server_lease_expired_total",
             "Leases that expired while this member was the leader.");
-        _handlers["raftkv.lease.expired"] = (value, _, _) => expired.IncTo(value);
+        _handlersByInstrument["raftkv.lease.expired"] = (value, _, _) => expiredLeases.IncTo(value);
     }
 
     private void AddLogMetrics()
     {
-        Histogram flushes = CreateDurationHistogram("etcd_disk_wal_fsync_duration_seconds", "How long a write of the log with its flush took.");
-        Histogram writes = CreateDurationHistogram("etcd_disk_wal_write_duration_seconds", "How long a write of the log took, including its flush.");
-        _handlers["raftkv.log.write.duration"] = (value, _, _) =>
+        Histogram flushDurations = CreateDurationHistogram(
+            "etcd_disk_wal_fsync_duration_seconds", "How long a write of the log with its flush took.");
+        Histogram writeDurations = CreateDurationHistogram(
+            "etcd_disk_wal_write_duration_seconds", "How long a write of the log took, including its flush.");
+        _handlersByInstrument["raftkv.log.write.duration"] = (value, _, _) =>
         {
-            flushes.Observe(value);
-            writes.Observe(value);
+            flushDurations.Observe(value);
+            writeDurations.Observe(value);
         };
         Gauge bytes = _factory.CreateGauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.");
-        _handlers["raftkv.log.write.size"] = (value, _, _) => bytes.Inc(value);
+        _handlersByInstrument["raftkv.log.write.size"] = (value, _, _) => bytes.Inc(value);
     }
 
     private void AddPeerMetrics(PeerMetrics peers)
     {
-        _handlers["raftkv.peer.sent"] = (value, _, peer) => peers.RecordSent(peer, (long)value);
-        _handlers["raftkv.peer.received"] = (value, _, peer) => peers.RecordReceived(peer, (long)value);
-        _handlers["raftkv.peer.drops"] = (_, _, peer) => peers.RecordFailure(peer);
-        Counter received = _factory.CreateCounter("etcd_network_snapshot_receive_success", "Snapshots received from another member.", "From");
-        Counter failed = _factory.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");
-        long[] counts = [0, 0];
-        _handlers["raftkv.state.fetched"] = (_, outcome, _) => Interlocked.Increment(ref counts[outcome == "installed" ? 0 : 1]);
+        _handlersByInstrument["raftkv.peer.sent"] = (value, _, peer) => peers.RecordSent(peer, (long)value);
+        _handlersByInstrument["raftkv.peer.received"] = (value, _, peer) => peers.RecordReceived(peer, (long)value);
+        _handlersByInstrument["raftkv.peer.drops"] = (_, _, peer) => peers.RecordFailure(peer);
+        Counter receivedSnapshots = _factory.CreateCounter(
+            "etcd_network_snapshot_receive_success", "Snapshots received from another member.", "From");
+        Counter failedSnapshots = _factory.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");
+        long[] snapshotCountsByOutcome = [0, 0];
+        _handlersByInstrument["raftkv.state.fetched"] = (_, outcome, _) =>
+            Interlocked.Increment(ref snapshotCountsByOutcome[outcome == "installed" ? 0 : 1]);
         // "0" is etcd's label for an unknown sender.
-        _publishers.Add(_ => received.WithLabels("0").IncTo(counts[0]));
-        _publishers.Add(_ => failed.WithLabels("0").IncTo(counts[1]));
+        _publishers.Add(_ => receivedSnapshots.WithLabels("0").IncTo(snapshotCountsByOutcome[0]));
+        _publishers.Add(_ => failedSnapshots.WithLabels("0").IncTo(snapshotCountsByOutcome[1]));
     }
 
-    private void AddGauge(string name, string help, Func<KeyValueStoreStatus, double> value)
+    private void AddGauge(string name, string help, Func<KeyValueStoreStatus, double> getValue)
     {
         Gauge gauge = _factory.CreateGauge(name, help);
-        _publishers.Add(status => gauge.Set(value(status)));
+        _publishers.Add(status => gauge.Set(getValue(status)));
     }
 
     // The label is evaluated at each scrape, because a joining member learns its ID after startup.
-    private void AddInfoGauge(string name, string label, Func<string> value)
+    private void AddInfoGauge(string name, string label, Func<string> getValue)
     {
         Gauge gauge = _factory.CreateGauge(name, $"Always 1; the label {label} has the value.", label);
         _publishers.Add(_ =>
         {
-            string current = value();
-            foreach (string[] stale in gauge.GetAllLabelValues().Where(labels => labels[0] != current).ToArray())
-                gauge.RemoveLabelled(stale);
-            gauge.WithLabels(current).Set(1);
+            string currentLabel = getValue();
+            foreach (string[] staleLabels in gauge.GetAllLabelValues().Where(labels => labels[0] != currentLabel).ToArray())
+                gauge.RemoveLabelled(staleLabels);
+            gauge.WithLabels(currentLabel).Set(1);
         });
     }
 

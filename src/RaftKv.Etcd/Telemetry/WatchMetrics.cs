@@ -12,16 +12,16 @@ internal sealed class WatchMetrics(MetricFactory factory)
     private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _openStreams = [];
 
     /// <summary>Registers a stream's callback, which reports the stream's state at scrape time.</summary>
-    public void Add(Func<(int Watches, bool IsSlow)> stream) => _openStreams.TryAdd(stream, true);
+    public void AddStream(Func<(int Watches, bool IsSlow)> getStats) => _openStreams.TryAdd(getStats, true);
 
-    public void Remove(Func<(int Watches, bool IsSlow)> stream) => _openStreams.TryRemove(stream, out _);
+    public void RemoveStream(Func<(int Watches, bool IsSlow)> getStats) => _openStreams.TryRemove(getStats, out _);
 
     /// <summary>Brings the metrics up to date.</summary>
     public void Publish()
     {
-        (int Watches, bool IsSlow)[] streams = [.. _openStreams.Keys.Select(getStats => getStats())];
-        _streams.Set(streams.Length);
-        _watches.Set(streams.Sum(stream => stream.Watches));
-        _slowWatches.Set(streams.Sum(stream => stream.IsSlow ? stream.Watches : 0));
+        (int Watches, bool IsSlow)[] streamStats = [.. _openStreams.Keys.Select(getStats => getStats())];
+        _streams.Set(streamStats.Length);
+        _watches.Set(streamStats.Sum(stream => stream.Watches));
+        _slowWatches.Set(streamStats.Sum(stream => stream.IsSlow ? stream.Watches : 0));
     }
 }

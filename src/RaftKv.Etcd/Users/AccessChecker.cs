@@ -11,7 +11,8 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Checks the permissions of a call's user. While authentication is disabled, only confidential keys are protected.</summary>
-internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, ConfidentialKeyGuard confidential, IOptions<EtcdApiOptions> options)
+internal sealed class AccessChecker(
+    AuthStore auth, ITokenProvider tokens, ConfidentialKeyGuard confidentialKeyGuard, IOptions<EtcdApiOptions> options)
 {
     private const string BearerPrefix = "Bearer ";
 
@@ -39,7 +40,7 @@ internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, Confi
     public void RequireRoot(ServerCallContext context)
     {
         AuthData data = auth.Current;
-        if (data.Enabled && !Authenticate(data, context).Roles.Contains(AuthStore.Root))
+        if (data.Enabled && !Authenticate(data, context).Roles.Contains(AuthStore.RootName))
             throw EtcdErrorStatus.PermissionDenied.ToException();
     }
 
@@ -48,7 +49,7 @@ internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, Confi
     {
         AuthData data = auth.Current;
         if (!data.Enabled)
-            confidential.RequireAccess(context, key, rangeEnd);
+            confidentialKeyGuard.RequireAccess(context, key, rangeEnd);
         else if (!KeyPermissionChecker.IsAllowed(data, Authenticate(data, context), permission, key, rangeEnd))
             throw EtcdErrorStatus.PermissionDenied.ToException();
     }
@@ -60,14 +61,14 @@ internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, Confi
         if (!data.Enabled)
             return true;
         User caller = Authenticate(data, context);
-        return caller.Roles.Contains(AuthStore.Root) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
+        return caller.Roles.Contains(AuthStore.RootName) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
     }
 
     /// <summary>
     /// Returns the checks for the rest of a stream. They fail once its user is deleted, has a new password or lacks the permission. As in etcd, they
     /// do not fail because the stream's token has expired.
     /// </summary>
-    public AccessChecker PinUser(ServerCallContext context) => new(auth, tokens, confidential, options) { _pinnedUser = FindUser(context) };
+    public AccessChecker PinUser(ServerCallContext context) => new(auth, tokens, confidentialKeyGuard, options) { _pinnedUser = FindUser(context) };
 
     /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
     public User? FindUser(ServerCallContext context)

@@ -10,17 +10,17 @@ namespace RaftKv.Etcd.Users;
 internal static class AuthDataEditor
 {
     /// <summary>Enables authentication.</summary>
-    public static void Enable(AuthData data)
+    public static void EnableAuth(AuthData data)
     {
-        if (AuthStore.FindUser(data, AuthStore.Root) is not { } root)
+        if (AuthStore.FindUser(data, AuthStore.RootName) is not { } root)
             throw EtcdErrorStatus.RootMissing.ToException();
-        if (!root.Roles.Contains(AuthStore.Root))
+        if (!root.Roles.Contains(AuthStore.RootName))
             throw EtcdErrorStatus.RootWithoutRole.ToException();
         data.Enabled = true;
     }
 
     /// <summary>Disables authentication.</summary>
-    public static void Disable(AuthData data)
+    public static void DisableAuth(AuthData data)
     {
         if (data.Enabled)
             data.Revision++;
@@ -30,10 +30,10 @@ internal static class AuthDataEditor
     /// <summary>Applies one of the changes below, and increments the auth revision if the data changed.</summary>
     public static void ApplyAndBumpRevision(AuthData data, Action<AuthData> change)
     {
-        AuthData before = data.Clone();
+        AuthData previousData = data.Clone();
         change(data);
-        if (!data.Equals(before))
-            data.Revision = before.Revision + 1;
+        if (!data.Equals(previousData))
+            data.Revision = previousData.Revision + 1;
     }
 
     /// <param name="data">The users and roles to change.</param>
@@ -52,10 +52,10 @@ internal static class AuthDataEditor
     }
 
     /// <summary>Decodes the <c>hashedPassword</c> of a request.</summary>
-    public static ByteString DecodeHash(string hashed)
+    public static ByteString DecodeHash(string hashedPassword)
     {
-        byte[] hash = new byte[hashed.Length];
-        return Convert.TryFromBase64String(hashed, hash, out int length)
+        byte[] hash = new byte[hashedPassword.Length];
+        return Convert.TryFromBase64String(hashedPassword, hash, out int length)
             ? ByteString.CopyFrom(hash, 0, length)
             : throw EtcdErrorStatus.HashNotBase64.ToException();
     }
@@ -71,7 +71,7 @@ internal static class AuthDataEditor
     public static void GrantRole(AuthData data, string name, string role)
     {
         User user = GetUser(data, name);
-        if (role != AuthStore.Root && AuthStore.FindRole(data, role) is null)
+        if (role != AuthStore.RootName && AuthStore.FindRole(data, role) is null)
             throw EtcdErrorStatus.RoleNotFound.ToException();
         if (!user.Roles.Contains(role))
             ReplaceSorted(user.Roles, [.. user.Roles, role]);
@@ -79,7 +79,7 @@ internal static class AuthDataEditor
 
     public static void RevokeRole(AuthData data, string name, string role)
     {
-        if (role == AuthStore.Root)
+        if (role == AuthStore.RootName)
             RequireNotRoot(data, name);
         if (!GetUser(data, name).Roles.Remove(role))
             throw EtcdErrorStatus.RoleNotGranted.ToException();
@@ -100,12 +100,12 @@ internal static class AuthDataEditor
             user.Roles.Remove(name);
     }
 
-    public static void GrantPermission(AuthData data, string name, Permission granted)
+    public static void GrantPermission(AuthData data, string name, Permission newPermission)
     {
         Role role = AuthStore.FindRole(data, name) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
-        Permission[] otherRanges = [.. role.KeyPermission.Where(other => other.Key != granted.Key || other.RangeEnd != granted.RangeEnd)];
+        Permission[] otherRanges = [.. role.KeyPermission.Where(other => other.Key != newPermission.Key || other.RangeEnd != newPermission.RangeEnd)];
         role.KeyPermission.Clear();
-        role.KeyPermission.AddRange(otherRanges.Append(granted).OrderBy(permission => permission.Key, KeyPermissionChecker.BytewiseComparer));
+        role.KeyPermission.AddRange(otherRanges.Append(newPermission).OrderBy(permission => permission.Key, KeyPermissionChecker.BytewiseComparer));
         // etcd counts this as a change even if the role had the permission.
         data.Revision++;
     }
@@ -113,9 +113,9 @@ internal static class AuthDataEditor
     public static void RevokePermission(AuthData data, string name, ByteString key, ByteString rangeEnd)
     {
         Role role = AuthStore.FindRole(data, name) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
-        Permission revoked = role.KeyPermission.FirstOrDefault(permission => permission.Key == key && permission.RangeEnd == rangeEnd)
+        Permission revokedPermission = role.KeyPermission.FirstOrDefault(permission => permission.Key == key && permission.RangeEnd == rangeEnd)
             ?? throw EtcdErrorStatus.PermissionNotGranted.ToException();
-        role.KeyPermission.Remove(revoked);
+        role.KeyPermission.Remove(revokedPermission);
     }
 
     private static User GetUser(AuthData data, string name) => AuthStore.FindUser(data, name) ?? throw EtcdErrorStatus.UserNotFound.ToException();
@@ -123,13 +123,13 @@ internal static class AuthDataEditor
     // Protects root while authentication is enabled. Without root, nobody could disable authentication again.
     private static void RequireNotRoot(AuthData data, string name)
     {
-        if (data.Enabled && name == AuthStore.Root)
+        if (data.Enabled && name == AuthStore.RootName)
             throw EtcdErrorStatus.InvalidAuthManagement.ToException();
     }
 
-    private static void ReplaceSorted(RepeatedField<string> roles, string[] all)
+    private static void ReplaceSorted(RepeatedField<string> roles, string[] newRoles)
     {
         roles.Clear();
-        roles.AddRange(all.Order(StringComparer.Ordinal));
+        roles.AddRange(newRoles.Order(StringComparer.Ordinal));
     }
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Users;
 internal sealed class AuthStore(KeyValueStore store)
 {
     /// <summary>The user, and the role, that may do everything.</summary>
-    public const string Root = "root";
+    public const string RootName = "root";
 
     /// <summary>The name of the record.</summary>
     public const string RecordName = "etcd/auth";
@@ -29,15 +29,15 @@ internal sealed class AuthStore(KeyValueStore store)
     public Task ChangeAsync(Action<AuthData> change, CancellationToken cancellationToken) => _record.ChangeAsync(
         bytes =>
         {
-            AuthData changed = Parse(bytes);
-            AuthData before = changed.Clone();
-            change(changed);
+            AuthData changedData = Parse(bytes);
+            AuthData previousData = changedData.Clone();
+            change(changedData);
             // An empty secret would let anyone forge tokens. So an imported state gets a secret even if nothing else changed.
-            if (changed.Equals(before) && (bytes.IsEmpty || !changed.Secret.IsEmpty))
+            if (changedData.Equals(previousData) && (bytes.IsEmpty || !changedData.Secret.IsEmpty))
                 return null;
-            if (changed.Secret.IsEmpty)
-                changed.Secret = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(SecretBytes));
-            return changed.ToByteArray();
+            if (changedData.Secret.IsEmpty)
+                changedData.Secret = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(SecretBytes));
+            return changedData.ToByteArray();
         },
         cancellationToken);
 

@@ -13,19 +13,19 @@ internal sealed class JwtSigner
     /// <exception cref="CryptographicException">A key does not fit the method, or there is no such method.</exception>
     public JwtSigner(JwtOptions options)
     {
-        Method = options.SignMethod;
-        HashAlgorithmName hash = Method switch
+        SigningMethod = options.SignMethod;
+        HashAlgorithmName hash = SigningMethod switch
         {
             [_, _, '2', '5', '6'] => HashAlgorithmName.SHA256,
             [_, _, '3', '8', '4'] => HashAlgorithmName.SHA384,
             [_, _, '5', '1', '2'] => HashAlgorithmName.SHA512,
-            _ => throw UnknownMethodError(Method),
+            _ => throw UnknownMethodError(SigningMethod),
         };
         string keyFile = options.PrivateKeyFile ?? options.PublicKeyFile ?? throw new CryptographicException("neither priv-key nor pub-key is given");
-        string publicFile = options.PublicKeyFile ?? keyFile;
+        string publicKeyFile = options.PublicKeyFile ?? keyFile;
         bool canSign = options.PrivateKeyFile is not null;
         SecretFileValidator.RequireExists(canSign ? "priv-key" : "pub-key", keyFile);
-        switch (Method[..2])
+        switch (SigningMethod[..2])
         {
             case "HS":
                 byte[] secret = File.ReadAllBytes(keyFile);
@@ -34,23 +34,23 @@ internal sealed class JwtSigner
                 break;
             case "ES":
                 ECDsa ecKey = ReadKey(ECDsa.Create(), keyFile);
-                ECDsa ecPublicKey = ReadKey(ECDsa.Create(), SecretFileValidator.RequireExists("pub-key", publicFile));
+                ECDsa ecPublicKey = ReadKey(ECDsa.Create(), SecretFileValidator.RequireExists("pub-key", publicKeyFile));
                 _sign = canSign ? data => ecKey.SignData(data, hash) : null;
                 _verify = (data, signature) => ecPublicKey.VerifyData(data, signature, hash);
                 break;
             case "RS" or "PS":
-                RSASignaturePadding padding = Method[0] == 'P' ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
+                RSASignaturePadding padding = SigningMethod[0] == 'P' ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
                 RSA key = ReadKey(RSA.Create(), keyFile);
-                RSA publicKey = ReadKey(RSA.Create(), SecretFileValidator.RequireExists("pub-key", publicFile));
+                RSA publicKey = ReadKey(RSA.Create(), SecretFileValidator.RequireExists("pub-key", publicKeyFile));
                 _sign = canSign ? data => key.SignData(data, hash, padding) : null;
                 _verify = (data, signature) => publicKey.VerifyData(data, signature, hash, padding);
                 break;
             default:
-                throw UnknownMethodError(Method);
+                throw UnknownMethodError(SigningMethod);
         }
     }
 
-    public string Method { get; }
+    public string SigningMethod { get; }
 
     /// <summary>Signs the data. Returns null if there is no private key.</summary>
     public byte[]? Sign(byte[] data) => _sign?.Invoke(data);

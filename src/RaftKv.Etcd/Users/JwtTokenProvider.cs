@@ -19,7 +19,7 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
 
     public string Issue(AuthData data, string user)
     {
-        JsonObject header = new() { ["alg"] = _signer.Method, ["typ"] = "JWT" };
+        JsonObject header = new() { ["alg"] = _signer.SigningMethod, ["typ"] = "JWT" };
         JsonObject claims = new()
         {
             ["exp"] = (time.GetUtcNow() + options.TimeToLive).ToUnixTimeSeconds(),
@@ -64,7 +64,7 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
             if (!_signer.Verify(Encoding.ASCII.GetBytes($"{encodedHeader}.{claims}"), Base64Url.DecodeFromChars(signature)))
                 return null;
             using JsonDocument header = JsonDocument.Parse(Base64Url.DecodeFromChars(encodedHeader));
-            return header.RootElement.TryGetProperty("alg", out JsonElement method) && method.ValueEquals(_signer.Method)
+            return header.RootElement.TryGetProperty("alg", out JsonElement method) && method.ValueEquals(_signer.SigningMethod)
                 ? JsonDocument.Parse(Base64Url.DecodeFromChars(claims))
                 : null;
         }

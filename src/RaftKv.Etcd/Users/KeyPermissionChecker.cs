@@ -15,22 +15,23 @@ internal static class KeyPermissionChecker
     private static readonly ByteString UnboundedRangeEnd = ByteString.CopyFrom(0);
 
     /// <summary>Whether a user has a permission for a range of keys.</summary>
-    public static bool IsAllowed(AuthData data, User user, Kind needed, ByteString key, ByteString rangeEnd)
+    public static bool IsAllowed(AuthData data, User user, Kind requiredKind, ByteString key, ByteString rangeEnd)
     {
         IEnumerable<Role> roles = user.Roles.Select(role => AuthStore.FindRole(data, role)).OfType<Role>();
-        return user.Roles.Contains(AuthStore.Root) || CoversRange(roles.SelectMany(role => role.KeyPermission), needed, key, rangeEnd);
+        return user.Roles.Contains(AuthStore.RootName) || CoversRange(roles.SelectMany(role => role.KeyPermission), requiredKind, key, rangeEnd);
     }
 
-    /// <param name="granted">What the roles allow.</param>
-    /// <param name="needed">Reading or writing.</param>
+    /// <param name="grantedPermissions">What the roles allow.</param>
+    /// <param name="requiredKind">Reading or writing.</param>
     /// <param name="key">The first key.</param>
     /// <param name="rangeEnd">As in a request: empty for one key, one zero byte for no end.</param>
-    public static bool CoversRange(IEnumerable<Permission> granted, Kind needed, ByteString key, ByteString rangeEnd)
+    public static bool CoversRange(IEnumerable<Permission> grantedPermissions, Kind requiredKind, ByteString key, ByteString rangeEnd)
     {
         // The start of the part that is not covered yet.
         byte[]? uncoveredStart = key.ToByteArray();
         byte[]? end = ExclusiveEnd(key, rangeEnd);
-        foreach (Permission permission in granted.Where(permission => permission.PermType == needed || permission.PermType == Kind.Readwrite)
+        foreach (Permission permission in grantedPermissions.Where(
+            permission => permission.PermType == requiredKind || permission.PermType == Kind.Readwrite)
             .OrderBy(permission => permission.Key, BytewiseComparer))
         {
             if (permission.Key.Span.SequenceCompareTo(uncoveredStart) > 0)

@@ -10,20 +10,20 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Defines the permissions that each request needs.</summary>
 internal sealed class RequestAuthorizer(
-    AccessChecker access, ConfidentialKeyGuard confidential, KeyValueStore store, IOptions<EtcdApiOptions> options)
+    AccessChecker access, ConfidentialKeyGuard confidentialKeyGuard, KeyValueStore store, IOptions<EtcdApiOptions> options)
 {
     /// <summary>Whether authentication is on.</summary>
     public bool IsAuthEnabled => access.IsAuthEnabled;
 
     /// <inheritdoc cref="AccessChecker.PinUser"/>
-    public RequestAuthorizer PinUser(ServerCallContext context) => new(access.PinUser(context), confidential, store, options);
+    public RequestAuthorizer PinUser(ServerCallContext context) => new(access.PinUser(context), confidentialKeyGuard, store, options);
 
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
     public async ValueTask CheckAsync(ServerCallContext context, object request)
     {
         if (!access.IsAuthEnabled)
         {
-            if (!confidential.IsRestricted(context))
+            if (!confidentialKeyGuard.IsRestricted(context))
                 return;
             ConfidentialKeyGuard.RejectIndirectAccess(request);
         }
@@ -61,19 +61,20 @@ internal sealed class RequestAuthorizer(
                 access.RequireRoot(context);
                 break;
         }
-        foreach (long lease in RequiredPermissions.LeasesOf(request))
-            await CheckLeaseAsync(context, lease, Kind.Write).ConfigureAwait(false);
+        foreach (long leaseId in RequiredPermissions.LeasesOf(request))
+            await CheckLeaseAsync(context, leaseId, Kind.Write).ConfigureAwait(false);
     }
 
     /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
-    public async ValueTask CheckLeaseAsync(ServerCallContext context, long lease, Kind permission)
+    public async ValueTask CheckLeaseAsync(ServerCallContext context, long leaseId, Kind permission)
     {
         // Skip the lookup for root, because a lease may have many keys.
-        if (lease == 0 || (access.IsAuthEnabled ? access.IsRootOrMatches(context, user: null, AuthStore.Root) : !confidential.IsRestricted(context)))
+        if (leaseId == 0
+            || (access.IsAuthEnabled ? access.IsRootOrMatches(context, user: null, AuthStore.RootName) : !confidentialKeyGuard.IsRestricted(context)))
             return;
-        if (await store.Leases.GetAsync(lease, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } found)
+        if (await store.Leases.GetAsync(leaseId, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } leaseStatus)
             return;
-        foreach (ReadOnlyMemory<byte> key in found.Keys)
+        foreach (ReadOnlyMemory<byte> key in leaseStatus.Keys)
             access.RequirePermission(context, permission, WireConverter.ToByteString(key), ByteString.Empty);
     }
 
@@ -87,7 +88,7 @@ internal sealed class RequestAuthorizer(
     {
         (ByteString nameOrKey, bool isName, bool isWrite) = request switch
         {
-            LockRequest acquire => (acquire.Name, true, true),
+            LockRequest lockRequest => (lockRequest.Name, true, true),
             CampaignRequest campaign => (campaign.Name, true, true),
             LeaderRequest leader => (leader.Name, true, false),
             UnlockRequest unlock => (unlock.Key, false, true),

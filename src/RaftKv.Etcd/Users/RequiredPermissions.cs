@@ -33,7 +33,7 @@ internal static class RequiredPermissions
         PutRequest put => [put.Lease],
         TxnRequest transaction => transaction.Success.Concat(transaction.Failure).SelectMany(
             operation => LeasesOf(InnerRequest(operation))).Distinct(),
-        LockRequest acquire => [acquire.Lease],
+        LockRequest lockRequest => [lockRequest.Lease],
         CampaignRequest campaign => [campaign.Lease],
         ProclaimRequest { Leader: { } leader } => [leader.Lease],
         _ => [],

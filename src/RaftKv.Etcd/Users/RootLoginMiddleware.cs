@@ -44,7 +44,7 @@ internal sealed class RootLoginMiddleware(
         try
         {
             return !string.IsNullOrEmpty(token) && tokens.ResolveUser(data, token) is { } name
-                && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.Root) == true ? name : null;
+                && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.RootName) == true ? name : null;
         }
         catch (RpcException)
         {
@@ -84,12 +84,12 @@ internal sealed class RootLoginMiddleware(
 
     private static (string Name, string Password)? ParseCredentials(string header)
     {
-        byte[] decoded = new byte[header.Length];
+        byte[] decodedBytes = new byte[header.Length];
         if (!header.StartsWith(BasicSchemePrefix, StringComparison.OrdinalIgnoreCase)
-            || !Convert.TryFromBase64String(header[BasicSchemePrefix.Length..], decoded, out int length))
+            || !Convert.TryFromBase64String(header[BasicSchemePrefix.Length..], decodedBytes, out int length))
             return null;
-        string credentials = Encoding.UTF8.GetString(decoded, 0, length);
-        int colon = credentials.IndexOf(':', StringComparison.Ordinal);
-        return colon < 0 ? null : (credentials[..colon], credentials[(colon + 1)..]);
+        string credentials = Encoding.UTF8.GetString(decodedBytes, 0, length);
+        int colonIndex = credentials.IndexOf(':', StringComparison.Ordinal);
+        return colonIndex < 0 ? null : (credentials[..colonIndex], credentials[(colonIndex + 1)..]);
     }
 }

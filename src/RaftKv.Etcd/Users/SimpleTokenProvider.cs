@@ -26,12 +26,12 @@ internal sealed class SimpleTokenProvider(TimeSpan timeToLive, TimeProvider time
 
     public string? ResolveUser(AuthData data, string token)
     {
-        if (VerifyAndParse(data, token) is not { } parsed || IsRevoked(data, parsed))
+        if (VerifyAndParse(data, token) is not { } parsedToken || IsRevoked(data, parsedToken))
             return null;
         DateTimeOffset now = time.GetUtcNow();
-        DateTimeOffset lastUsedAt = _lastUsedAt.TryGetValue(token, out DateTimeOffset used)
-            ? used
-            : DateTimeOffset.FromUnixTimeMilliseconds(parsed.IssuedAt);
+        DateTimeOffset lastUsedAt = _lastUsedAt.TryGetValue(token, out DateTimeOffset recordedUseTime)
+            ? recordedUseTime
+            : DateTimeOffset.FromUnixTimeMilliseconds(parsedToken.IssuedAt);
         if (now - lastUsedAt > timeToLive)
         {
             _lastUsedAt.TryRemove(token, out _);
@@ -41,10 +41,10 @@ internal sealed class SimpleTokenProvider(TimeSpan timeToLive, TimeProvider time
         if (_lastUsedAt.Count > TrackedTokensMax)
             _lastUsedAt.Clear();
         _lastUsedAt[token] = now;
-        return parsed.User;
+        return parsedToken.User;
     }
 
-    public bool HasExpired(AuthData data, string token) => VerifyAndParse(data, token) is { } parsed && !IsRevoked(data, parsed);
+    public bool HasExpired(AuthData data, string token) => VerifyAndParse(data, token) is { } parsedToken && !IsRevoked(data, parsedToken);
 
     private static bool IsRevoked(AuthData data, Token token) =>
         AuthStore.FindUser(data, token.User) is null || token.Stamp != PasswordStamp(data, token.User);
@@ -72,5 +72,5 @@ internal sealed class SimpleTokenProvider(TimeSpan timeToLive, TimeProvider time
 
     // The stamp changes with the password, which invalidates the user's tokens.
     private static ByteString PasswordStamp(AuthData data, string user) =>
-        AuthStore.FindUser(data, user) is { } found ? ByteString.CopyFrom(SHA256.HashData(found.Password.Span), 0, 8) : ByteString.Empty;
+        AuthStore.FindUser(data, user) is { } foundUser ? ByteString.CopyFrom(SHA256.HashData(foundUser.Password.Span), 0, 8) : ByteString.Empty;
 }

@@ -19,9 +19,9 @@ internal sealed class UnprotectedApiWarningService(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         TraceSuppressor.Suppress();
-        TaskCompletionSource started = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        using (lifetime.ApplicationStarted.Register(started.SetResult))
-            await started.Task.WaitAsync(stoppingToken).ConfigureAwait(false);
+        TaskCompletionSource applicationStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using (lifetime.ApplicationStarted.Register(applicationStarted.SetResult))
+            await applicationStarted.Task.WaitAsync(stoppingToken).ConfigureAwait(false);
         if (RequiresCertificates || !EndpointAuthorizationInspector.IsUnprotected(services, this))
             return;
         while (!store.Completion.IsCompleted)

@@ -3,9 +3,9 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Watching;
 
 /// <summary>A watch's permission, and its options for progress notifications and fragments.</summary>
-internal sealed class ServerWatchState(WatchCreateRequest request, WatchPermissionChecker permission)
+internal sealed class ServerWatchState(WatchCreateRequest request, WatchPermissionChecker permissionChecker)
 {
-    public WatchPermissionChecker Permission => permission;
+    public WatchPermissionChecker PermissionChecker => permissionChecker;
 
     public bool WantsProgress { get; } = request.ProgressNotify;
 

@@ -14,12 +14,13 @@ namespace RaftKv.Etcd.Watching;
 /// <param name="store">The store.</param>
 /// <param name="headers">Creates response headers.</param>
 /// <param name="responses">The stream to the client.</param>
-/// <param name="memory">Reserves memory for large batches.</param>
+/// <param name="memoryLimiter">Reserves memory for large batches.</param>
 /// <param name="fragmentBytes">The size above which a response is split, if its watch accepts fragments.</param>
-/// <param name="permissionOf">Creates the permission check of a watch. A denied watch does not end its stream.</param>
+/// <param name="createPermissionChecker">Creates the permission check of a watch. A denied watch does not end its stream.</param>
 internal sealed class ServerWatchStream(
-    KeyValueStore store, ResponseHeaderFactory headers, IServerStreamWriter<WatchResponse> responses, WatchMemoryLimiter memory, int fragmentBytes,
-    Func<WatchCreateRequest, WatchPermissionChecker> permissionOf) : IDisposable
+    KeyValueStore store, ResponseHeaderFactory headers, IServerStreamWriter<WatchResponse> responses, WatchMemoryLimiter memoryLimiter,
+    int fragmentBytes,
+    Func<WatchCreateRequest, WatchPermissionChecker> createPermissionChecker) : IDisposable
 {
     // Buffered responses are flushed when they exceed this size.
     private const int UnsentBytesMax = 64 * 1024;
@@ -31,16 +32,16 @@ internal sealed class ServerWatchStream(
 
     private static readonly TimeSpan SlowThreshold = TimeSpan.FromMilliseconds(100);
     private static readonly ByteString SmallestKey = ByteString.CopyFrom(0);
-    private static readonly WriteOptions BufferedWrite = new(WriteFlags.BufferHint);
+    private static readonly WriteOptions BufferedWriteOptions = new(WriteFlags.BufferHint);
 
     private readonly WatchSet _watches = store.OpenWatches();
 
     // Guards writing to the stream, and the fields below.
     private readonly SemaphoreSlim _writeLock = new(1);
-    private readonly Dictionary<long, ServerWatchState> _states = [];
+    private readonly Dictionary<long, ServerWatchState> _statesByWatchId = [];
     private ResponseHeader? _cachedHeader;
     private int _unsentBytes;
-    private long _nextId;
+    private long _nextWatchId;
     private bool _isProgressRequested;
     private bool _isPeriodicProgressDue;
 
@@ -49,27 +50,28 @@ internal sealed class ServerWatchStream(
 
     /// <summary>Returns the number of watches, and whether the stream has lagged for more than 100 ms. Thread-safe.</summary>
     public (int Watches, bool IsSlow) GetStats() =>
-        (_states.Count, Volatile.Read(ref _behindSince) is not 0 and var since && TimeProvider.System.GetElapsedTime(since) > SlowThreshold);
+        (_statesByWatchId.Count, Volatile.Read(ref _behindSince) is not 0 and var behindSince
+            && TimeProvider.System.GetElapsedTime(behindSince) > SlowThreshold);
 
     /// <summary>Sends the events of all watches until the client disconnects.</summary>
     public async Task SendLoopAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
-            Task ready = _watches.WaitAsync(cancellationToken);
-            if (!ready.IsCompleted)
+            Task readyTask = _watches.WaitAsync(cancellationToken);
+            if (!readyTask.IsCompleted)
                 Volatile.Write(ref _behindSince, 0);
-            await ready.ConfigureAwait(false);
+            await readyTask.ConfigureAwait(false);
             if (_behindSince == 0)
                 Volatile.Write(ref _behindSince, TimeProvider.System.GetTimestamp());
-            await memory.BeginPassAsync(cancellationToken).ConfigureAwait(false);
+            await memoryLimiter.BeginPassAsync(cancellationToken).ConfigureAwait(false);
             try
             {
                 await RunLockedAsync(SendEventsAsync, cancellationToken).ConfigureAwait(false);
             }
             finally
             {
-                memory.EndPass();
+                memoryLimiter.EndPass();
             }
         }
     }
@@ -80,18 +82,18 @@ internal sealed class ServerWatchStream(
         {
             WatchRequest.RequestUnionOneofCase.CreateRequest => CreateWatchAsync(request.CreateRequest, token),
             WatchRequest.RequestUnionOneofCase.CancelRequest => CancelWatchAsync(request.CancelRequest.WatchId, token),
-            WatchRequest.RequestUnionOneofCase.ProgressRequest => RequestProgressAsync(isRequested: true, token),
+            WatchRequest.RequestUnionOneofCase.ProgressRequest => RequestProgressAsync(isForWholeStream: true, token),
             _ => Task.CompletedTask,
         },
         cancellationToken);
 
     /// <summary>Sends a progress notification to each watch that requested them and has had no events since the last call.</summary>
     public Task ReportWatchProgressAsync(CancellationToken cancellationToken) =>
-        RunLockedAsync(token => RequestProgressAsync(isRequested: false, token), cancellationToken);
+        RunLockedAsync(token => RequestProgressAsync(isForWholeStream: false, token), cancellationToken);
 
     /// <summary>Sends one progress notification for all watches, as if the client had requested it.</summary>
     public Task ReportStreamProgressAsync(CancellationToken cancellationToken) =>
-        RunLockedAsync(token => RequestProgressAsync(isRequested: true, token), cancellationToken);
+        RunLockedAsync(token => RequestProgressAsync(isForWholeStream: true, token), cancellationToken);
 
     public void Dispose()
     {
@@ -115,40 +117,40 @@ internal sealed class ServerWatchStream(
     private async Task SendEventsAsync(CancellationToken cancellationToken)
     {
         // Watches of the same keys share a batch, so they can share one response object. A completed write no longer references its message.
-        (WatchBatch? Batch, WatchResponse? Response, int Bytes) cached = default;
-        memory.TryRead(_watches, out WatchNews? next);
-        for (int count = 1; next is { } notification; count++)
+        (WatchBatch? Batch, WatchResponse? Response, int Bytes) cachedResponse = default;
+        memoryLimiter.TryRead(_watches, out WatchNews? nextNotification);
+        for (int count = 1; nextNotification is { } notification; count++)
         {
             // Check the permission after reading, so that an event written after the permission was revoked is never sent.
-            ServerWatchState state = _states[notification.Id];
-            string? denial = state.Permission.GetDenialReason();
-            if (denial is not null)
+            ServerWatchState state = _statesByWatchId[notification.Id];
+            string? denialReason = state.PermissionChecker.GetDenialReason();
+            if (denialReason is not null)
                 _watches.Remove(notification.Id);
             // Read one ahead, because the last write must flush.
-            next = null;
-            bool isLast = count == NotificationsPerPass || !memory.TryRead(_watches, out next);
+            nextNotification = null;
+            bool isLast = count == NotificationsPerPass || !memoryLimiter.TryRead(_watches, out nextNotification);
             // Report progress before canceling. A client that logs in again resumes from its last progress, which for an idle watch may be compacted
             // by now.
-            if (denial is not null && notification.Batch?.Events is [var first, ..])
+            if (denialReason is not null && notification.Batch?.Events is [var firstEvent, ..])
             {
                 await WriteAsync(
-                    new() { Header = HeaderFor(first.Revision - 1), WatchId = notification.Id }, false, cancellationToken).ConfigureAwait(false);
+                    new() { Header = HeaderFor(firstEvent.Revision - 1), WatchId = notification.Id }, false, cancellationToken).ConfigureAwait(false);
             }
-            if (denial is not null || notification.Batch is not { } batch)
+            if (denialReason is not null || notification.Batch is not { } batch)
             {
-                await WriteAsync(EndWatch(notification, denial), isLast, cancellationToken).ConfigureAwait(false);
+                await WriteAsync(EndWatch(notification, denialReason), isLast, cancellationToken).ConfigureAwait(false);
                 continue;
             }
-            if (cached.Response is null || batch != cached.Batch)
+            if (cachedResponse.Response is null || batch != cachedResponse.Batch)
             {
                 WatchResponse response = ToResponse(batch);
-                cached = (batch, response, response.CalculateSize());
+                cachedResponse = (batch, response, response.CalculateSize());
             }
-            cached.Response.WatchId = notification.Id;
+            cachedResponse.Response.WatchId = notification.Id;
             state.HadEvents = true;
-            await (state.AcceptsFragments && cached.Bytes > fragmentBytes
-                ? WriteFragmentsAsync(cached.Response, cancellationToken)
-                : WriteAsync(cached.Response, cached.Bytes, isLast, cancellationToken)).ConfigureAwait(false);
+            await (state.AcceptsFragments && cachedResponse.Bytes > fragmentBytes
+                ? WriteFragmentsAsync(cachedResponse.Response, cancellationToken)
+                : WriteAsync(cachedResponse.Response, cachedResponse.Bytes, isLast, cancellationToken)).ConfigureAwait(false);
         }
         await SendProgressAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -157,10 +159,10 @@ internal sealed class ServerWatchStream(
     {
         if (request.Key.IsEmpty)
             request.Key = SmallestKey;
-        ResponseHeader header = headers.Current();
+        ResponseHeader header = headers.ForCurrentRevision();
         long id = request.WatchId == 0 ? NextFreeId() : request.WatchId;
-        WatchPermissionChecker permission = permissionOf(request);
-        string? refusal = permission.GetDenialReason() ?? Validate(request) ?? AddWatch(id, request, permission, header.Revision + 1);
+        WatchPermissionChecker permissionChecker = createPermissionChecker(request);
+        string? refusal = permissionChecker.GetDenialReason() ?? Validate(request) ?? AddWatch(id, request, permissionChecker, header.Revision + 1);
         WatchResponse response = refusal is null
             ? new WatchResponse { Header = header, WatchId = id, Created = true }
             : new WatchResponse { Header = header, WatchId = -1, Created = true, Canceled = true, CancelReason = refusal };
@@ -174,18 +176,18 @@ internal sealed class ServerWatchStream(
         bool isUnbounded = request.RangeEnd.Length == 1 && request.RangeEnd[0] == 0;
         if (!request.RangeEnd.IsEmpty && !isUnbounded && request.Key.Span.SequenceCompareTo(request.RangeEnd.Span) >= 0)
             return "mvcc: watcher range is empty";
-        return request.WatchId != 0 && _states.ContainsKey(request.WatchId)
+        return request.WatchId != 0 && _statesByWatchId.ContainsKey(request.WatchId)
             ? "mvcc: duplicate watch ID provided on the WatchStream"
             : null;
     }
 
-    private string? AddWatch(long id, WatchCreateRequest request, WatchPermissionChecker permission, long nextRevision)
+    private string? AddWatch(long id, WatchCreateRequest request, WatchPermissionChecker permissionChecker, long nextRevision)
     {
         WatchOptions options = new()
         {
             FromRevision = request.StartRevision == 0 ? nextRevision : request.StartRevision,
             IncludePrevious = request.PrevKv,
-            BatchBytesMax = memory.BatchBytesMax,
+            BatchBytesMax = memoryLimiter.BatchBytesMax,
             ExcludePuts = request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput),
             ExcludeDeletes = request.Filters.Contains(WatchCreateRequest.Types.FilterType.Nodelete),
         };
@@ -197,30 +199,30 @@ internal sealed class ServerWatchStream(
         {
             return e.Message;
         }
-        _states.Add(id, new ServerWatchState(request, permission));
+        _statesByWatchId.Add(id, new ServerWatchState(request, permissionChecker));
         return null;
     }
 
     private long NextFreeId()
     {
-        while (_states.ContainsKey(_nextId))
-            _nextId++;
-        return _nextId++;
+        while (_statesByWatchId.ContainsKey(_nextWatchId))
+            _nextWatchId++;
+        return _nextWatchId++;
     }
 
     private async Task CancelWatchAsync(long id, CancellationToken cancellationToken)
     {
-        if (!_states.Remove(id))
+        if (!_statesByWatchId.Remove(id))
             return;
         _watches.Remove(id);
-        await WriteAsync(new WatchResponse { Header = headers.Current(), WatchId = id, Canceled = true }, isLast: true, cancellationToken)
+        await WriteAsync(new WatchResponse { Header = headers.ForCurrentRevision(), WatchId = id, Canceled = true }, isLast: true, cancellationToken)
             .ConfigureAwait(false);
     }
 
-    private Task RequestProgressAsync(bool isRequested, CancellationToken cancellationToken)
+    private Task RequestProgressAsync(bool isForWholeStream, CancellationToken cancellationToken)
     {
-        _isProgressRequested |= isRequested && _states.Count > 0;
-        _isPeriodicProgressDue |= !isRequested;
+        _isProgressRequested |= isForWholeStream && _statesByWatchId.Count > 0;
+        _isPeriodicProgressDue |= !isForWholeStream;
         return SendProgressAsync(cancellationToken);
     }
 
@@ -230,7 +232,7 @@ internal sealed class ServerWatchStream(
         if ((!_isProgressRequested && !_isPeriodicProgressDue) || !_watches.TryGetProgress(out long revision))
             return;
         List<long> watchIds = _isProgressRequested ? [AllWatchesId] : [];
-        foreach ((long id, ServerWatchState state) in _isPeriodicProgressDue ? _states : [])
+        foreach ((long id, ServerWatchState state) in _isPeriodicProgressDue ? _statesByWatchId : [])
         {
             if (state is { WantsProgress: true, HadEvents: false })
                 watchIds.Add(id);
@@ -244,11 +246,17 @@ internal sealed class ServerWatchStream(
         }
     }
 
-    private WatchResponse EndWatch(WatchNews notification, string? denial)
+    private WatchResponse EndWatch(WatchNews notification, string? denialReason)
     {
-        _states.Remove(notification.Id);
-        if (denial is not null)
-            return new WatchResponse { Header = headers.Current(), WatchId = notification.Id, Canceled = true, CancelReason = denial };
+        _statesByWatchId.Remove(notification.Id);
+        if (denialReason is not null)
+            return new WatchResponse
+            {
+                Header = headers.ForCurrentRevision(),
+                WatchId = notification.Id,
+                Canceled = true,
+                CancelReason = denialReason,
+            };
         // etcd sends no revision in this header.
         return new WatchResponse
         {
@@ -269,21 +277,21 @@ internal sealed class ServerWatchStream(
 
     private async Task WriteFragmentsAsync(WatchResponse response, CancellationToken cancellationToken)
     {
-        WatchResponse part = new() { Header = response.Header, WatchId = response.WatchId };
+        WatchResponse fragment = new() { Header = response.Header, WatchId = response.WatchId };
         int bytes = 0;
         foreach (Event change in response.Events)
         {
             int size = change.CalculateSize();
-            if (part.Events.Count > 0 && bytes + size > fragmentBytes)
+            if (fragment.Events.Count > 0 && bytes + size > fragmentBytes)
             {
-                part.Fragment = true;
-                await WriteAsync(part, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
-                (part, bytes) = (new WatchResponse { Header = response.Header, WatchId = response.WatchId }, 0);
+                fragment.Fragment = true;
+                await WriteAsync(fragment, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
+                (fragment, bytes) = (new WatchResponse { Header = response.Header, WatchId = response.WatchId }, 0);
             }
-            part.Events.Add(change);
+            fragment.Events.Add(change);
             bytes += size;
         }
-        await WriteAsync(part, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
+        await WriteAsync(fragment, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
     }
 
     // Cached, because many watches report the same revision.
@@ -298,7 +306,7 @@ internal sealed class ServerWatchStream(
     {
         _unsentBytes += bytes;
         bool shouldFlush = isLast || _unsentBytes > UnsentBytesMax;
-        responses.WriteOptions = shouldFlush ? WriteOptions.Default : BufferedWrite;
+        responses.WriteOptions = shouldFlush ? WriteOptions.Default : BufferedWriteOptions;
         _unsentBytes = shouldFlush ? 0 : _unsentBytes;
         return responses.WriteAsync(response, shouldFlush ? cancellationToken : CancellationToken.None);
     }

@@ -10,13 +10,13 @@ namespace RaftKv.Etcd.Watching;
 /// Reserves memory for the events that a watch stream sends in one turn of its send loop. If there is not enough memory for a large batch, the batch
 /// is put back and read again later.
 /// </summary>
-internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter memory, ServerCallContext context)
+internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, ServerCallContext context)
 {
     private MemoryReservation? _reservation;
     private long _neededBytes;
 
     /// <summary>The maximum size of a batch. It is small enough that many streams can hold one at the same time.</summary>
-    public int BatchBytesMax => (int)Math.Clamp(memory.Pool.BytesMax / 256, 32 * 1024, 1024 * 1024);
+    public int BatchBytesMax => (int)Math.Clamp(responseLimiter.Pool.BytesMax / 256, 32 * 1024, 1024 * 1024);
 
     /// <summary>Whether this turn has read a large batch, which ends the turn.</summary>
     public bool HasReadLargeBatch { get; private set; }
@@ -25,29 +25,30 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter memory, ServerCal
     public async ValueTask BeginPassAsync(CancellationToken cancellationToken)
     {
         if (_neededBytes > 0)
-            SetReservation(await memory.Pool.ReserveAsync(_neededBytes, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
+            SetReservation(await responseLimiter.Pool.ReserveAsync(_neededBytes, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>Reads the next notification of any watch. Returns false if there is none, or no memory for it.</summary>
     public bool TryRead(WatchSet watches, [NotNullWhen(true)] out WatchNews? notification)
     {
         notification = null;
-        if (HasReadLargeBatch || !watches.TryRead(out WatchNews? read))
+        if (HasReadLargeBatch || !watches.TryRead(out WatchNews? nextNotification))
             return false;
-        if (read.Batch is { } batch && ResponseMemoryLimiter.EstimateBytes(batch) is > CallMemoryLimits.SmallMessageBytesMax and long bytes)
+        if (nextNotification.Batch is { } batch
+            && ResponseMemoryLimiter.EstimateBytes(batch) is > CallMemoryLimits.SmallMessageBytesMax and long bytes)
         {
             HasReadLargeBatch = true;
-            long cost = ResponseMemoryLimiter.Cost(context, bytes);
-            if (_reservation is null && memory.Pool.TryReserve(cost) is { } reserved)
-                SetReservation(reserved);
-            _neededBytes = _reservation?.Bytes >= cost ? 0 : Math.Max(_neededBytes, cost);
+            long costBytes = ResponseMemoryLimiter.MemoryCostOf(context, bytes);
+            if (_reservation is null && responseLimiter.Pool.TryReserve(costBytes) is { } newReservation)
+                SetReservation(newReservation);
+            _neededBytes = _reservation?.Bytes >= costBytes ? 0 : Math.Max(_neededBytes, costBytes);
             if (_neededBytes > 0)
             {
-                watches.PutBack(read);
+                watches.PutBack(nextNotification);
                 return false;
             }
         }
-        notification = read;
+        notification = nextNotification;
         return true;
     }
 

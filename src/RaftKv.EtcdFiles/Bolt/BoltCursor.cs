@@ -15,26 +15,26 @@ public sealed class BoltCursor
     private readonly byte[][] _buffers = new byte[DepthMax][];
     private byte[] _keyBuffer = [];
     private int _keyLength = -1;
-    private long _pagesLeft;
+    private long _pageReadBudget;
 
     // A page on the cursor's path, or the inline leaf of a small bucket.
-    private sealed class Node(byte[] bytes, int start, int length, long page, bool isLeaf, int count)
+    private sealed class Node(byte[] bytes, int start, int length, long pageNumber, bool isLeaf, int count)
     {
-        public int Index { get; set; } = -1;
+        public int ElementIndex { get; set; } = -1;
 
         public ReadOnlySpan<byte> Bytes => bytes.AsSpan(start, length);
 
-        public long Page => page;
+        public long PageNumber => pageNumber;
 
         public bool IsLeaf => isLeaf;
 
         public int Count => count;
     }
 
-    internal BoltCursor(BoltFile file) => (_file, _pagesLeft) = (file, file.PageCount);
+    internal BoltCursor(BoltFile file) => (_file, _pageReadBudget) = (file, file.PageCount);
 
-    internal BoltCursor(BoltFile file, long root)
-        : this(file) => Descend(root);
+    internal BoltCursor(BoltFile file, long rootPage)
+        : this(file) => Descend(rootPage);
 
     /// <summary>The current key.</summary>
     public ReadOnlySpan<byte> Key => _keyBuffer.AsSpan(0, _keyLength);
@@ -56,7 +56,7 @@ public sealed class BoltCursor
         while (_path.Count > 0)
         {
             Node node = _path[^1];
-            if (++node.Index >= node.Count)
+            if (++node.ElementIndex >= node.Count)
             {
                 _path.RemoveAt(_path.Count - 1);
                 continue;
@@ -79,39 +79,39 @@ public sealed class BoltCursor
         ReadOnlySpan<byte> value = Value;
         if ((BinaryPrimitives.ReadUInt32LittleEndian(CurrentElement(node)) & BoltFormat.BucketElementFlag) == 0
             || value.Length < BoltFormat.BucketHeaderBytes)
-            throw _file.DamagedError(node.Page, "has an entry that should be a bucket but is not");
-        long root = BinaryPrimitives.ReadInt64LittleEndian(value);
-        if (root != 0)
-            return new BoltCursor(_file, root);
+            throw _file.DamagedError(node.PageNumber, "has an entry that should be a bucket but is not");
+        long rootPage = BinaryPrimitives.ReadInt64LittleEndian(value);
+        if (rootPage != 0)
+            return new BoltCursor(_file, rootPage);
         // A small bucket is stored inline: its page is part of the value.
-        BoltCursor inline = new(_file);
+        BoltCursor inlineBucket = new(_file);
         byte[] page = value[BoltFormat.BucketHeaderBytes..].ToArray();
-        inline._path.Add(inline.ParseNode(page, page.Length, node.Page));
-        return inline;
+        inlineBucket._path.Add(inlineBucket.ParseNode(page, page.Length, node.PageNumber));
+        return inlineBucket;
     }
 
-    private void Descend(long page)
+    private void Descend(long pageNumber)
     {
         if (_path.Count == DepthMax)
-            throw _file.DamagedError(page, "exceeds the maximum tree depth");
+            throw _file.DamagedError(pageNumber, "exceeds the maximum tree depth");
         byte[] buffer = _buffers[_path.Count] ?? [];
-        int length = _file.ReadPage(page, ref buffer);
+        int length = _file.ReadPage(pageNumber, ref buffer);
         _buffers[_path.Count] = buffer;
-        _pagesLeft -= length / _file.PageBytes;
-        if (_pagesLeft < 0)
-            throw _file.DamagedError(page, "is referenced twice");
-        _path.Add(ParseNode(buffer, length, page));
+        _pageReadBudget -= length / _file.PageBytes;
+        if (_pageReadBudget < 0)
+            throw _file.DamagedError(pageNumber, "is referenced twice");
+        _path.Add(ParseNode(buffer, length, pageNumber));
     }
 
-    private Node ParseNode(byte[] bytes, int length, long page)
+    private Node ParseNode(byte[] bytes, int length, long pageNumber)
     {
         ushort kind = length < BoltFormat.HeaderBytes ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8));
         int count = kind == 0 ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(10));
         if (kind is not (BoltFormat.LeafPageFlag or BoltFormat.BranchPageFlag))
-            throw _file.DamagedError(page, "is neither a leaf nor a branch");
+            throw _file.DamagedError(pageNumber, "is neither a leaf nor a branch");
         if (BoltFormat.HeaderBytes + (count * BoltFormat.ElementBytes) > length || (count == 0 && kind == BoltFormat.BranchPageFlag))
-            throw _file.DamagedError(page, $"has an invalid entry count of {count}");
-        return new Node(bytes, 0, length, page, kind == BoltFormat.LeafPageFlag, count);
+            throw _file.DamagedError(pageNumber, $"has an invalid entry count of {count}");
+        return new Node(bytes, 0, length, pageNumber, kind == BoltFormat.LeafPageFlag, count);
     }
 
     private void LoadKey(Node node)
@@ -119,7 +119,7 @@ public sealed class BoltCursor
         (int start, int keyLength, _) = ReadLeafElement(node);
         ReadOnlySpan<byte> key = node.Bytes.Slice(start, keyLength);
         if (_keyLength >= 0 && key.SequenceCompareTo(Key) <= 0)
-            throw _file.DamagedError(node.Page, "has keys that are not in order");
+            throw _file.DamagedError(node.PageNumber, "has keys that are not in order");
         if (_keyBuffer.Length < keyLength)
             _keyBuffer = new byte[Math.Max(64, 2 * keyLength)];
         key.CopyTo(_keyBuffer);
@@ -127,17 +127,18 @@ public sealed class BoltCursor
     }
 
     private static ReadOnlySpan<byte> CurrentElement(Node node) =>
-        node.Bytes.Slice(BoltFormat.HeaderBytes + (node.Index * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
+        node.Bytes.Slice(BoltFormat.HeaderBytes + (node.ElementIndex * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
 
     // Returns the offset of the current key in its page, and the lengths of the key and the value.
     private (int Start, int KeyLength, int ValueLength) ReadLeafElement(Node node)
     {
         ReadOnlySpan<byte> element = CurrentElement(node);
-        long start = BoltFormat.HeaderBytes + (node.Index * BoltFormat.ElementBytes) + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
+        long start = BoltFormat.HeaderBytes + (node.ElementIndex * BoltFormat.ElementBytes)
+            + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
         long keyLength = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
         long valueLength = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
         if (start + keyLength + valueLength > node.Bytes.Length)
-            throw _file.DamagedError(node.Page, $"has an entry, number {node.Index}, that extends past the end of the page");
+            throw _file.DamagedError(node.PageNumber, $"has an entry, number {node.ElementIndex}, that extends past the end of the page");
         return ((int)start, (int)keyLength, (int)valueLength);
     }
 }

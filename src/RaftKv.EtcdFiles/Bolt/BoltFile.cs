@@ -63,9 +63,9 @@ public sealed class BoltFile : IDisposable
     public IReadOnlyList<string> ListBuckets()
     {
         List<string> names = [];
-        BoltCursor buckets = new(this, _rootPage);
-        while (buckets.MoveNext())
-            names.Add(Encoding.UTF8.GetString(buckets.Key));
+        BoltCursor bucketCursor = new(this, _rootPage);
+        while (bucketCursor.MoveNext())
+            names.Add(Encoding.UTF8.GetString(bucketCursor.Key));
         return names;
     }
 
@@ -73,11 +73,11 @@ public sealed class BoltFile : IDisposable
     public BoltCursor Read(string bucket)
     {
         byte[] name = Encoding.UTF8.GetBytes(bucket);
-        BoltCursor buckets = new(this, _rootPage);
-        while (buckets.MoveNext())
+        BoltCursor bucketCursor = new(this, _rootPage);
+        while (bucketCursor.MoveNext())
         {
-            if (buckets.Key.SequenceEqual(name))
-                return buckets.OpenBucket();
+            if (bucketCursor.Key.SequenceEqual(name))
+                return bucketCursor.OpenBucket();
         }
         return new BoltCursor(this);
     }
@@ -93,13 +93,13 @@ public sealed class BoltFile : IDisposable
         if (buffer.Length < PageBytes)
             buffer = new byte[PageBytes];
         ReadExactly(pageNumber, buffer.AsSpan(0, PageBytes));
-        uint overflow = BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
+        uint overflowPageCount = BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
         if (BinaryPrimitives.ReadInt64LittleEndian(buffer) != pageNumber)
             throw DamagedError(pageNumber, "has the wrong page number in its header");
-        if (overflow >= PageCount - pageNumber || (overflow + 1L) * PageBytes > Array.MaxLength)
+        if (overflowPageCount >= PageCount - pageNumber || (overflowPageCount + 1L) * PageBytes > Array.MaxLength)
             throw DamagedError(pageNumber, "extends past the end of the database");
-        int length = (int)(overflow + 1) * PageBytes;
-        if (overflow == 0)
+        int length = (int)(overflowPageCount + 1) * PageBytes;
+        if (overflowPageCount == 0)
             return length;
         if (buffer.Length < length)
             Array.Resize(ref buffer, length);
@@ -115,41 +115,41 @@ public sealed class BoltFile : IDisposable
         long offset = page * PageBytes;
         while (!destination.IsEmpty)
         {
-            int read = RandomAccess.Read(_handle, destination, offset);
-            if (read == 0)
+            int bytesRead = RandomAccess.Read(_handle, destination, offset);
+            if (bytesRead == 0)
                 throw new EtcdFileException(Path, offset, "ends before its last page, so it is incomplete. Copy it again.");
-            destination = destination[read..];
-            offset += read;
+            destination = destination[bytesRead..];
+            offset += bytesRead;
         }
     }
 
     // The first meta page may be damaged, so the second is located by trying every possible page size.
     private void ReadMetaPages()
     {
-        (long Transaction, long Root, long Pages, int PageBytes)? newest = null;
+        (long Transaction, long Root, long Pages, int PageBytes)? newestMeta = null;
         byte[] bytes = new byte[BoltFormat.HeaderBytes + BoltFormat.MetaBytes];
         for (int offset = 0; offset <= PageBytesMax; offset = offset == 0 ? PageBytesMin : 2 * offset)
         {
             if (RandomAccess.Read(_handle, bytes, offset) < bytes.Length || ParseMeta(bytes.AsSpan(BoltFormat.HeaderBytes)) is not { } meta)
                 continue;
-            if ((offset == 0 || offset == meta.PageBytes) && (newest is null || meta.Transaction > newest.Value.Transaction))
-                newest = meta;
+            if ((offset == 0 || offset == meta.PageBytes) && (newestMeta is null || meta.Transaction > newestMeta.Value.Transaction))
+                newestMeta = meta;
         }
-        if (newest is not { } found)
+        if (newestMeta is not { } chosenMeta)
             throw EtcdFileException.Damaged(Path, 0, "both meta pages of the database are invalid");
-        (_, _rootPage, PageCount, PageBytes) = found;
+        (_, _rootPage, PageCount, PageBytes) = chosenMeta;
     }
 
     private static (long Transaction, long Root, long Pages, int PageBytes)? ParseMeta(ReadOnlySpan<byte> meta)
     {
         int pageBytes = BinaryPrimitives.ReadInt32LittleEndian(meta[8..]);
-        long pages = BinaryPrimitives.ReadInt64LittleEndian(meta[40..]);
+        long pageCount = BinaryPrimitives.ReadInt64LittleEndian(meta[40..]);
         bool isValid = BinaryPrimitives.ReadUInt32LittleEndian(meta) == BoltFormat.Magic
             && BinaryPrimitives.ReadUInt32LittleEndian(meta[4..]) == BoltFormat.Version
             && BinaryPrimitives.ReadUInt64LittleEndian(meta[56..]) == BoltFormat.Checksum(meta)
-            && pageBytes is >= PageBytesMin and <= PageBytesMax && int.IsPow2(pageBytes) && pages is > 2 and <= long.MaxValue / PageBytesMax;
+            && pageBytes is >= PageBytesMin and <= PageBytesMax && int.IsPow2(pageBytes) && pageCount is > 2 and <= long.MaxValue / PageBytesMax;
         return isValid
-            ? (BinaryPrimitives.ReadInt64LittleEndian(meta[48..]), BinaryPrimitives.ReadInt64LittleEndian(meta[16..]), pages, pageBytes)
+            ? (BinaryPrimitives.ReadInt64LittleEndian(meta[48..]), BinaryPrimitives.ReadInt64LittleEndian(meta[16..]), pageCount, pageBytes)
             : null;
     }
 }

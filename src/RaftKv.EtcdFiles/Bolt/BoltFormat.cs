@@ -18,20 +18,20 @@ internal static class BoltFormat
     public const uint Magic = 0xED0CDAED;
     public const uint Version = 2;
 
-    public static void WriteHeader(Span<byte> page, long pageNumber, ushort kind, int elements, int overflow)
+    public static void WriteHeader(Span<byte> page, long pageNumber, ushort kind, int elementCount, int overflowPageCount)
     {
         BinaryPrimitives.WriteInt64LittleEndian(page, pageNumber);
         BinaryPrimitives.WriteUInt16LittleEndian(page[8..], kind);
-        BinaryPrimitives.WriteUInt16LittleEndian(page[10..], (ushort)elements);
-        BinaryPrimitives.WriteInt32LittleEndian(page[12..], overflow);
+        BinaryPrimitives.WriteUInt16LittleEndian(page[10..], (ushort)elementCount);
+        BinaryPrimitives.WriteInt32LittleEndian(page[12..], overflowPageCount);
     }
 
     /// <summary>Computes the FNV-1a checksum of a meta record, excluding the checksum field.</summary>
     public static ulong Checksum(ReadOnlySpan<byte> meta)
     {
         ulong hash = 0xCBF29CE484222325;
-        foreach (byte next in meta[..(MetaBytes - sizeof(ulong))])
-            hash = (hash ^ next) * 0x100000001B3;
+        foreach (byte nextByte in meta[..(MetaBytes - sizeof(ulong))])
+            hash = (hash ^ nextByte) * 0x100000001B3;
         return hash;
     }
 }

@@ -164,8 +164,8 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
         {
             // _leafHeader is large enough: a leaf with several entries never exceeds one page.
             Span<byte> leafHeader = _leafHeader.AsSpan(0, length - _leafDataLength);
-            int pages = PageCountFor(length);
-            BoltFormat.WriteHeader(leafHeader, _nextPage, BoltFormat.LeafPageFlag, _entries.Count, pages - 1);
+            int pageCount = PageCountFor(length);
+            BoltFormat.WriteHeader(leafHeader, _nextPage, BoltFormat.LeafPageFlag, _entries.Count, pageCount - 1);
             int dataOffset = leafHeader.Length;
             for (int index = 0; index < _entries.Count; index++)
             {
@@ -179,7 +179,7 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
             }
             WriteBytes(leafHeader);
             WriteBytes(_leafData.AsSpan(0, _leafDataLength));
-            WriteZeros((pages * PageBytes) - length);
+            WriteZeros((pageCount * PageBytes) - length);
             _leaves.Add(new ChildPage(firstKeyOffset, firstKeyLength, AllocatePages(length)));
         }
         _entries.Clear();
@@ -198,37 +198,37 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
     // Adds levels of branch pages until only the root remains.
     private long EndTree()
     {
-        List<ChildPage> level = [.. _leaves];
+        List<ChildPage> levelPages = [.. _leaves];
         _leaves.Clear();
-        while (level.Count > 1)
+        while (levelPages.Count > 1)
         {
             List<ChildPage> parents = [];
-            for (int index = 0; index < level.Count;)
+            for (int index = 0; index < levelPages.Count;)
             {
-                int count = BranchChildCount(level, index);
-                parents.Add(level[index] with { Page = WriteBranch(CollectionsMarshal.AsSpan(level).Slice(index, count)) });
+                int count = BranchChildCount(levelPages, index);
+                parents.Add(levelPages[index] with { Page = WriteBranch(CollectionsMarshal.AsSpan(levelPages).Slice(index, count)) });
                 index += count;
             }
-            level = parents;
+            levelPages = parents;
         }
         _firstKeysLength = 0;
-        return level[0].Page;
+        return levelPages[0].Page;
     }
 
     // Returns the number of children for the next branch page. Every page gets at least two, including the last.
-    private static int BranchChildCount(List<ChildPage> level, int from)
+    private static int BranchChildCount(List<ChildPage> levelPages, int startIndex)
     {
         int bytes = BoltFormat.HeaderBytes;
         int count = 0;
-        while (from + count < level.Count)
+        while (startIndex + count < levelPages.Count)
         {
-            bytes += BoltFormat.ElementBytes + level[from + count].KeyLength;
+            bytes += BoltFormat.ElementBytes + levelPages[startIndex + count].KeyLength;
             if (bytes > PageBytes && count >= 2)
                 break;
             count++;
         }
-        int remaining = level.Count - from - count;
-        return remaining == 1 ? (count > 2 ? count - 1 : count + 1) : count;
+        int remainingChildren = levelPages.Count - startIndex - count;
+        return remainingChildren == 1 ? (count > 2 ? count - 1 : count + 1) : count;
     }
 
     private long WriteBranch(ReadOnlySpan<ChildPage> children)
@@ -265,7 +265,7 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
         return pageNumber;
     }
 
-    private void WriteMeta(int pageNumber, long transaction, BoltLayout layout)
+    private void WriteMeta(int pageNumber, long transactionId, BoltLayout layout)
     {
         byte[] page = new byte[PageBytes];
         BoltFormat.WriteHeader(page, pageNumber, BoltFormat.MetaPageFlag, 0, 0);
@@ -277,7 +277,7 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
         // The database has no free pages, so it has no freelist.
         BinaryPrimitives.WriteInt64LittleEndian(meta[32..], -1);
         BinaryPrimitives.WriteInt64LittleEndian(meta[40..], layout.Pages);
-        BinaryPrimitives.WriteInt64LittleEndian(meta[48..], transaction);
+        BinaryPrimitives.WriteInt64LittleEndian(meta[48..], transactionId);
         BinaryPrimitives.WriteUInt64LittleEndian(meta[56..], BoltFormat.Checksum(meta));
         WriteBytes(page);
     }

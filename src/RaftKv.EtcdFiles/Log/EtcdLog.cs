@@ -83,8 +83,9 @@ public sealed class EtcdLog
         }
         if (!log._hasMetadata)
             throw EtcdFileException.Damaged(folder, 0, "the log has no member ID");
-        if (log.NewestSnapshot is { Index: > 0 } newest && (newest.Index > log.LastIndex || log.TermOf(newest.Index) != newest.Term))
-            log.ResumeAfterSnapshot(newest);
+        if (log.NewestSnapshot is { Index: > 0 } newestSnapshot
+            && (newestSnapshot.Index > log.LastIndex || log.TermOf(newestSnapshot.Index) != newestSnapshot.Term))
+            log.ResumeAfterSnapshot(newestSnapshot);
         return log;
     }
 
@@ -129,74 +130,74 @@ public sealed class EtcdLog
 
     private void ReadRecord(EtcdWalSegmentReader segment, Func<EtcdLogEntry, bool> shouldKeep)
     {
-        ProtoReader fields = new(segment.Data.Span);
+        ProtoReader fieldReader = new(segment.Data.Span);
         switch (segment.Kind)
         {
             case EtcdWalRecordKind.Metadata:
-                ReadMetadata(segment, fields);
+                ReadMetadata(segment, fieldReader);
                 break;
             case EtcdWalRecordKind.State:
                 Span<ulong> state = stackalloc ulong[4];
-                ReadRecord(segment, fields, state);
+                ReadRecord(segment, fieldReader, state);
                 State = new HardState(state[1], state[2], state[3]);
                 break;
             case EtcdWalRecordKind.Snapshot:
                 Span<ulong> snapshot = stackalloc ulong[4];
-                ReadRecord(segment, fields, snapshot);
+                ReadRecord(segment, fieldReader, snapshot);
                 _snapshots.Add((snapshot[1], snapshot[2]));
                 break;
             case EtcdWalRecordKind.Entry:
-                ReadEntry(segment, fields, shouldKeep);
+                ReadEntry(segment, fieldReader, shouldKeep);
                 break;
         }
     }
 
-    private void ReadMetadata(EtcdWalSegmentReader segment, ProtoReader fields)
+    private void ReadMetadata(EtcdWalSegmentReader segment, ProtoReader fieldReader)
     {
-        Span<ulong> numbers = stackalloc ulong[4];
-        ReadRecord(segment, fields, numbers);
-        if (_hasMetadata && (numbers[1], numbers[2]) != (NodeId, ClusterId))
+        Span<ulong> fieldValues = stackalloc ulong[4];
+        ReadRecord(segment, fieldReader, fieldValues);
+        if (_hasMetadata && (fieldValues[1], fieldValues[2]) != (NodeId, ClusterId))
             throw segment.DamagedError("belongs to a different member than the files before it");
-        (NodeId, ClusterId, _hasMetadata) = (numbers[1], numbers[2], true);
+        (NodeId, ClusterId, _hasMetadata) = (fieldValues[1], fieldValues[2], true);
     }
 
     // Stores each numeric field at its field number, and skips fields beyond the span.
-    private static void ReadRecord(EtcdWalSegmentReader segment, ProtoReader fields, Span<ulong> numbers)
+    private static void ReadRecord(EtcdWalSegmentReader segment, ProtoReader fieldReader, Span<ulong> fieldValues)
     {
-        while (fields.MoveNext())
+        while (fieldReader.MoveNext())
         {
-            if (fields.Field < numbers.Length)
-                numbers[fields.Field] = fields.Number;
+            if (fieldReader.FieldNumber < fieldValues.Length)
+                fieldValues[fieldReader.FieldNumber] = fieldReader.NumberValue;
         }
-        if (fields.IsMalformed)
+        if (fieldReader.IsMalformed)
             throw segment.DamagedError("cannot be read");
     }
 
-    private void ReadEntry(EtcdWalSegmentReader segment, ProtoReader fields, Func<EtcdLogEntry, bool> shouldKeep)
+    private void ReadEntry(EtcdWalSegmentReader segment, ProtoReader fieldReader, Func<EtcdLogEntry, bool> shouldKeep)
     {
         (ulong kind, ulong term, ulong index, ReadOnlyMemory<byte> data) = (0, 0, 0, default);
-        while (fields.MoveNext())
+        while (fieldReader.MoveNext())
         {
-            switch (fields.Field)
+            switch (fieldReader.FieldNumber)
             {
                 case 1:
-                    kind = fields.Number;
+                    kind = fieldReader.NumberValue;
                     break;
                 case 2:
-                    term = fields.Number;
+                    term = fieldReader.NumberValue;
                     break;
                 case 3:
-                    index = fields.Number;
+                    index = fieldReader.NumberValue;
                     break;
                 case 4:
-                    segment.Data.Span.Overlaps(fields.Bytes, out int offset);
-                    data = fields.Bytes.IsEmpty ? default : segment.Data.Slice(offset, fields.Bytes.Length);
+                    segment.Data.Span.Overlaps(fieldReader.Bytes, out int offset);
+                    data = fieldReader.Bytes.IsEmpty ? default : segment.Data.Slice(offset, fieldReader.Bytes.Length);
                     break;
             }
         }
         if (index > LastIndex + 1 && _snapshots.FindLast(snapshot => snapshot.Index == index - 1) is { Index: > 0 } leaderSnapshot)
             ResumeAfterSnapshot(leaderSnapshot);
-        if (fields.IsMalformed || kind > 1 || index == 0 || (LastIndex != 0 && index > LastIndex + 1))
+        if (fieldReader.IsMalformed || kind > 1 || index == 0 || (LastIndex != 0 && index > LastIndex + 1))
         {
             throw segment.DamagedError(kind > 1
                 ? $"is an entry of kind {kind}, which no etcd up to {EtcdVersions.NewestKnown} writes"
@@ -212,8 +213,8 @@ public sealed class EtcdLog
             _termStarts.Add((index, term));
         FirstIndex = FirstIndex == 0 || index < FirstIndex ? index : FirstIndex;
         (LastIndex, LastTerm) = (index, term);
-        EtcdLogEntry parsed = new(term, index, kind == 1, data);
-        if (shouldKeep(parsed))
-            _entries.Add(parsed with { Data = data.ToArray() });
+        EtcdLogEntry parsedEntry = new(term, index, kind == 1, data);
+        if (shouldKeep(parsedEntry))
+            _entries.Add(parsedEntry with { Data = data.ToArray() });
     }
 }

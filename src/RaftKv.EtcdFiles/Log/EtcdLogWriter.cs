@@ -13,10 +13,10 @@ internal sealed class EtcdLogWriter(Stream file)
     private uint _checksum;
 
     /// <summary>Begins the log of a member.</summary>
-    public void WriteHeader(ulong node, ulong cluster)
+    public void WriteHeader(ulong nodeId, ulong clusterId)
     {
         Write(EtcdWalRecordKind.Checksum, []);
-        Write(EtcdWalRecordKind.Metadata, new ProtoWriter().WriteNumber(1, node).WriteNumber(2, cluster).ToArray());
+        Write(EtcdWalRecordKind.Metadata, new ProtoWriter().WriteNumber(1, nodeId).WriteNumber(2, clusterId).ToArray());
         WriteSnapshot(0, 0);
     }
 
@@ -25,8 +25,9 @@ internal sealed class EtcdLogWriter(Stream file)
 
     public void Write(EtcdLogEntry entry)
     {
-        ProtoWriter fields = new ProtoWriter().WriteNumber(1, entry.IsConfiguration ? 1u : 0).WriteNumber(2, entry.Term).WriteNumber(3, entry.Index);
-        Write(EtcdWalRecordKind.Entry, fields.WriteBytes(4, entry.Data.Span).ToArray());
+        ProtoWriter fieldWriter = new ProtoWriter().WriteNumber(1, entry.IsConfiguration ? 1u : 0).WriteNumber(2, entry.Term)
+            .WriteNumber(3, entry.Index);
+        Write(EtcdWalRecordKind.Entry, fieldWriter.WriteBytes(4, entry.Data.Span).ToArray());
     }
 
     public void Write(HardState state) =>
@@ -36,13 +37,13 @@ internal sealed class EtcdLogWriter(Stream file)
     private void Write(EtcdWalRecordKind kind, byte[] data)
     {
         _checksum = kind == EtcdWalRecordKind.Checksum ? _checksum : Crc32C.Compute(_checksum, data);
-        ProtoWriter fields = new ProtoWriter().WriteNumber(1, (ulong)kind).WriteNumber(2, _checksum);
-        byte[] record = (kind == EtcdWalRecordKind.Checksum ? fields : fields.WriteBytes(3, data)).ToArray();
-        int padding = (8 - (record.Length % 8)) % 8;
+        ProtoWriter fieldWriter = new ProtoWriter().WriteNumber(1, (ulong)kind).WriteNumber(2, _checksum);
+        byte[] record = (kind == EtcdWalRecordKind.Checksum ? fieldWriter : fieldWriter.WriteBytes(3, data)).ToArray();
+        int paddingBytes = (8 - (record.Length % 8)) % 8;
         Span<byte> length = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(length, (uint)record.Length | (padding == 0 ? 0 : (0x80UL | (uint)padding) << 56));
+        BinaryPrimitives.WriteUInt64LittleEndian(length, (uint)record.Length | (paddingBytes == 0 ? 0 : (0x80UL | (uint)paddingBytes) << 56));
         file.Write(length);
         file.Write(record);
-        file.Write(new byte[padding]);
+        file.Write(new byte[paddingBytes]);
     }
 }

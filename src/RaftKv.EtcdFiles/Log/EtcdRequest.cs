@@ -21,10 +21,10 @@ public static class EtcdRequest
             return EtcdRequestKind.None;
         if (ReadV2(data) is { } v2Request)
             return KindOf(v2Request.Method, v2Request.Path);
-        ProtoReader fields = new(data);
-        while (fields.MoveNext())
+        ProtoReader fieldReader = new(data);
+        while (fieldReader.MoveNext())
         {
-            if (fields.Field is VersionField or AttributesField)
+            if (fieldReader.FieldNumber is VersionField or AttributesField)
                 return EtcdRequestKind.Membership;
         }
         return EtcdRequestKind.Request;
@@ -36,45 +36,45 @@ public static class EtcdRequest
     {
         V2StoreRequest request = new("", "", "");
         bool isV2 = false;
-        ProtoReader fields = new(data);
-        while (fields.MoveNext())
+        ProtoReader fieldReader = new(data);
+        while (fieldReader.MoveNext())
         {
-            switch (fields.Field)
+            switch (fieldReader.FieldNumber)
             {
-                case V2RequestField when fields.IsBytes && ReadV2(fields.Bytes) is { } inner:
-                    return inner;
-                case 2 when fields.IsBytes && fields.Bytes.Length < 16:
-                    request = request with { Method = fields.Text };
+                case V2RequestField when fieldReader.IsLengthDelimited && ReadV2(fieldReader.Bytes) is { } innerRequest:
+                    return innerRequest;
+                case 2 when fieldReader.IsLengthDelimited && fieldReader.Bytes.Length < 16:
+                    request = request with { Method = fieldReader.Text };
                     break;
-                case 3 when fields.IsBytes && fields.Bytes.Length < 4096:
-                    request = request with { Path = fields.Text };
+                case 3 when fieldReader.IsLengthDelimited && fieldReader.Bytes.Length < 4096:
+                    request = request with { Path = fieldReader.Text };
                     break;
-                case 4 when fields.IsBytes && fields.Bytes.Length < 65536:
-                    request = request with { Value = fields.Text };
+                case 4 when fieldReader.IsLengthDelimited && fieldReader.Bytes.Length < 65536:
+                    request = request with { Value = fieldReader.Text };
                     break;
-                case 5 when fields.IsBytes:
+                case 5 when fieldReader.IsLengthDelimited:
                 case > 17:
                     return null;
                 case 5:
-                    (isV2, request) = (true, request with { IsDirectory = fields.Number != 0 });
+                    (isV2, request) = (true, request with { IsDirectory = fieldReader.NumberValue != 0 });
                     break;
                 // The preconditions on the key's value, index and existence.
-                case 6 when !fields.Bytes.IsEmpty:
-                case 7 or 8 when fields.Number != 0:
+                case 6 when !fieldReader.Bytes.IsEmpty:
+                case 7 or 8 when fieldReader.NumberValue != 0:
                     request = request with { IsConditional = true };
                     break;
                 case 9:
-                    request = request with { ExpiresAt = (long)fields.Number };
+                    request = request with { ExpiresAt = (long)fieldReader.NumberValue };
                     break;
                 case 12:
-                    request = request with { IsRecursive = fields.Number != 0 };
+                    request = request with { IsRecursive = fieldReader.NumberValue != 0 };
                     break;
                 case 15:
-                    request = request with { SyncTime = (long)fields.Number };
+                    request = request with { SyncTime = (long)fieldReader.NumberValue };
                     break;
             }
         }
-        return isV2 && !fields.IsMalformed ? request : null;
+        return isV2 && !fieldReader.IsMalformed ? request : null;
     }
 
     private static EtcdRequestKind KindOf(string method, string path) => method switch

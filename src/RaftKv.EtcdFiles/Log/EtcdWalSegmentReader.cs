@@ -18,7 +18,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     private readonly bool _isLastSegment;
     private byte[] _record = new byte[4096];
     private long _offset;
-    private int _padding;       // The number of padding bytes after the current record.
+    private int _paddingBytes;       // The number of padding bytes after the current record.
 
     /// <param name="path">The file.</param>
     /// <param name="isLast">Whether this is the log's last file.</param>
@@ -50,17 +50,17 @@ internal sealed class EtcdWalSegmentReader : IDisposable
             if (Kind == EtcdWalRecordKind.Checksum)
             {
                 // The first remaining file has no predecessor to compare with, so its checksum record seeds the running checksum.
-                if (Checksum is { } running && running != checksum)
+                if (Checksum is { } runningChecksum && runningChecksum != checksum)
                     throw DamagedError(start, "does not continue where the file before it ended");
                 Checksum = checksum;
-                Advance(length);
+                AdvancePastFrame(length);
                 continue;
             }
-            uint expected = Crc32C.Compute(Checksum ?? 0, Data.Span);
-            if (checksum != expected)
+            uint expectedChecksum = Crc32C.Compute(Checksum ?? 0, Data.Span);
+            if (checksum != expectedChecksum)
                 return StopAtTornTail(start, length, "fails its checksum");
-            Checksum = expected;
-            Advance(length);
+            Checksum = expectedChecksum;
+            AdvancePastFrame(length);
             return true;
         }
         return false;
@@ -78,50 +78,50 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     {
         length = 0;
         _file.Position = _offset;
-        long remaining = _file.Length - _offset;
-        Span<byte> frame = stackalloc byte[FrameHeaderBytes];
-        if (remaining < FrameHeaderBytes)
-            return remaining != 0 && !_isLastSegment ? throw DamagedError("is truncated") : false;
-        _file.ReadExactly(frame);
-        ulong lengthField = BinaryPrimitives.ReadUInt64LittleEndian(frame);
+        long remainingBytes = _file.Length - _offset;
+        Span<byte> frameHeader = stackalloc byte[FrameHeaderBytes];
+        if (remainingBytes < FrameHeaderBytes)
+            return remainingBytes != 0 && !_isLastSegment ? throw DamagedError("is truncated") : false;
+        _file.ReadExactly(frameHeader);
+        ulong lengthField = BinaryPrimitives.ReadUInt64LittleEndian(frameHeader);
         if (lengthField == 0)
             return false;
         ulong size = lengthField & 0x00FF_FFFF_FFFF_FFFF;
-        int padding = (lengthField >> 63) == 0 ? 0 : (int)(lengthField >> 56) & 7;
-        if (size + (ulong)padding > (ulong)(remaining - FrameHeaderBytes))
+        int paddingBytes = (lengthField >> 63) == 0 ? 0 : (int)(lengthField >> 56) & 7;
+        if (size + (ulong)paddingBytes > (ulong)(remainingBytes - FrameHeaderBytes))
             return _isLastSegment ? false : throw DamagedError("is truncated");
-        length = (int)Math.Min(size + (ulong)padding, (ulong)Array.MaxLength);
+        length = (int)Math.Min(size + (ulong)paddingBytes, (ulong)Array.MaxLength);
         if (_record.Length < length)
             _record = new byte[Math.Max(length, 2 * Math.Min(_record.Length, Array.MaxLength / 2))];
         _file.ReadExactly(_record, 0, length);
-        _padding = padding;
+        _paddingBytes = paddingBytes;
         return true;
     }
 
-    private void Advance(int length) => _offset += FrameHeaderBytes + length;
+    private void AdvancePastFrame(int length) => _offset += FrameHeaderBytes + length;
 
     private bool TryParse(ReadOnlySpan<byte> record, out uint checksum)
     {
         checksum = 0;
         (Kind, Data) = (0, default);
-        ProtoReader fields = new(record[..^_padding]);
-        while (fields.MoveNext())
+        ProtoReader fieldReader = new(record[..^_paddingBytes]);
+        while (fieldReader.MoveNext())
         {
-            switch (fields.Field)
+            switch (fieldReader.FieldNumber)
             {
                 case 1:
-                    Kind = (EtcdWalRecordKind)fields.Number;
+                    Kind = (EtcdWalRecordKind)fieldReader.NumberValue;
                     break;
                 case 2:
-                    checksum = (uint)fields.Number;
+                    checksum = (uint)fieldReader.NumberValue;
                     break;
                 case 3:
-                    record.Overlaps(fields.Bytes, out int offset);
-                    Data = fields.Bytes.IsEmpty ? default : _record.AsMemory(offset, fields.Bytes.Length);
+                    record.Overlaps(fieldReader.Bytes, out int offset);
+                    Data = fieldReader.Bytes.IsEmpty ? default : _record.AsMemory(offset, fieldReader.Bytes.Length);
                     break;
             }
         }
-        return !fields.IsMalformed && Kind is >= EtcdWalRecordKind.Metadata and <= EtcdWalRecordKind.Snapshot;
+        return !fieldReader.IsMalformed && Kind is >= EtcdWalRecordKind.Metadata and <= EtcdWalRecordKind.Snapshot;
     }
 
     // A torn write leaves at least one sector of zeros. Without one, the record is corrupt.

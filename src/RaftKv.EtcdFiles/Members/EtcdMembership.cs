@@ -23,13 +23,13 @@ public sealed class EtcdMembership
     }
 
     private readonly SortedDictionary<ulong, EtcdMemberInfo> _members = [];
-    private readonly HashSet<ulong> _removed = [];
+    private readonly HashSet<ulong> _removedIds = [];
 
     /// <summary>The members, in ascending order of ID.</summary>
     public IReadOnlyList<EtcdMemberInfo> Members => [.. _members.Values];
 
     /// <summary>The IDs of removed members. They are never reused.</summary>
-    public IReadOnlyCollection<ulong> Removed => _removed;
+    public IReadOnlyCollection<ulong> Removed => _removedIds;
 
     /// <summary>The cluster version, such as 3.5.0, or null if none was agreed yet.</summary>
     public string? Version { get; internal set; }
@@ -42,11 +42,11 @@ public sealed class EtcdMembership
     internal void Remove(ulong id)
     {
         _members.Remove(id);
-        _removed.Add(id);
+        _removedIds.Add(id);
     }
 
     /// <summary>Whether an ID belongs to a current or removed member.</summary>
-    internal bool IsKnownId(ulong id) => _members.ContainsKey(id) || _removed.Contains(id);
+    internal bool IsKnownId(ulong id) => _members.ContainsKey(id) || _removedIds.Contains(id);
 
     /// <summary>Checks cheaply whether an entry may change the membership or the v2 keys.</summary>
     public static bool Concerns(EtcdLogEntry entry)
@@ -79,19 +79,19 @@ public sealed class EtcdMembership
     private static (ConfChangeKind Kind, ulong Id, byte[] Context) ReadChange(ReadOnlySpan<byte> change)
     {
         (ConfChangeKind kind, ulong id, byte[] context) = (ConfChangeKind.Add, 0, []);
-        ProtoReader fields = new(change);
-        while (fields.MoveNext())
+        ProtoReader fieldReader = new(change);
+        while (fieldReader.MoveNext())
         {
-            switch (fields.Field)
+            switch (fieldReader.FieldNumber)
             {
                 case 2:
-                    kind = (ConfChangeKind)fields.Number;
+                    kind = (ConfChangeKind)fieldReader.NumberValue;
                     break;
                 case 3:
-                    id = fields.Number;
+                    id = fieldReader.NumberValue;
                     break;
                 case 4:
-                    context = fields.Bytes.ToArray();
+                    context = fieldReader.Bytes.ToArray();
                     break;
             }
         }
@@ -102,12 +102,12 @@ public sealed class EtcdMembership
     {
         (ConfChangeKind kind, ulong id, byte[] context) = ReadChange(change);
         using JsonDocument? json = EtcdMemberSerializer.TryParse(context);
-        _members.TryGetValue(id, out EtcdMemberInfo? existing);
-        if (_removed.Contains(id))
+        _members.TryGetValue(id, out EtcdMemberInfo? existingMember);
+        if (_removedIds.Contains(id))
             return false;
         if (kind == ConfChangeKind.Remove)
         {
-            if (existing is null)
+            if (existingMember is null)
                 return false;
             Remove(id);
             return true;
@@ -116,19 +116,19 @@ public sealed class EtcdMembership
             return false;
         if (kind == ConfChangeKind.Add && EtcdMemberSerializer.IsTrue(json.RootElement, "isPromote"))
         {
-            if (existing is not { IsLearner: true })
+            if (existingMember is not { IsLearner: true })
                 return false;
-            _members[id] = existing with { IsLearner = false };
+            _members[id] = existingMember with { IsLearner = false };
             return true;
         }
         // An update changes only the peer URLs. The learner flag, the name and the client URLs are kept.
-        EtcdMemberInfo updated = kind == ConfChangeKind.Update && existing is not null
-            ? existing with { PeerUrls = EtcdMemberSerializer.Read(existing, json.RootElement).PeerUrls }
+        EtcdMemberInfo updatedMember = kind == ConfChangeKind.Update && existingMember is not null
+            ? existingMember with { PeerUrls = EtcdMemberSerializer.Read(existingMember, json.RootElement).PeerUrls }
             : EtcdMemberSerializer.Read(new EtcdMemberInfo { Id = id, IsLearner = kind == ConfChangeKind.AddLearner }, json.RootElement);
-        bool isUrlInUse = _members.Values.Any(other => other.Id != id && other.PeerUrls.Intersect(updated.PeerUrls).Any());
-        if (isUrlInUse || (kind == ConfChangeKind.Update) != existing is not null)
+        bool isUrlInUse = _members.Values.Any(other => other.Id != id && other.PeerUrls.Intersect(updatedMember.PeerUrls).Any());
+        if (isUrlInUse || (kind == ConfChangeKind.Update) != existingMember is not null)
             return false;
-        _members[id] = updated;
+        _members[id] = updatedMember;
         return true;
     }
 
@@ -136,17 +136,17 @@ public sealed class EtcdMembership
     {
         if (EtcdRequest.ReadV2(data) is { Method: "PUT" } v2Request)
             return ApplyV2Change(v2Request.Path, v2Request.Value);
-        ProtoReader fields = new(data);
-        while (fields.MoveNext())
+        ProtoReader fieldReader = new(data);
+        while (fieldReader.MoveNext())
         {
-            ProtoReader request = new(fields.Bytes);
-            if (fields.Field == EtcdRequest.VersionField)
+            ProtoReader request = new(fieldReader.Bytes);
+            if (fieldReader.FieldNumber == EtcdRequest.VersionField)
             {
                 while (request.MoveNext())
-                    Version = request.Field == 1 ? request.Text : Version;
+                    Version = request.FieldNumber == 1 ? request.Text : Version;
                 return true;
             }
-            if (fields.Field == EtcdRequest.AttributesField)
+            if (fieldReader.FieldNumber == EtcdRequest.AttributesField)
                 return ApplyAttributes(request);
         }
         return false;
@@ -159,17 +159,17 @@ public sealed class EtcdMembership
         List<string> urls = [];
         while (request.MoveNext())
         {
-            id = request.Field == 1 ? request.Number : id;
-            ProtoReader attributes = new(request.Field == 2 ? request.Bytes : default);
+            id = request.FieldNumber == 1 ? request.NumberValue : id;
+            ProtoReader attributes = new(request.FieldNumber == 2 ? request.Bytes : default);
             while (attributes.MoveNext())
             {
-                if (attributes.Field == 1)
+                if (attributes.FieldNumber == 1)
                     name = attributes.Text;
-                else if (attributes.Field == 2)
+                else if (attributes.FieldNumber == 2)
                     urls.Add(attributes.Text);
             }
         }
-        return TryUpdate(id, existing => existing with { Name = name, ClientUrls = urls });
+        return TryUpdate(id, existingMember => existingMember with { Name = name, ClientUrls = urls });
     }
 
     private bool ApplyV2Change(string path, string value)
@@ -185,18 +185,18 @@ public sealed class EtcdMembership
             return false;
         using JsonDocument? attributes = EtcdMemberSerializer.TryParse(System.Text.Encoding.UTF8.GetBytes(value));
         return attributes is not null && TryUpdate(
-            id, existing =>
-                EtcdMemberSerializer.Read(existing with { Name = "", ClientUrls = [] }, attributes.RootElement) with
+            id, existingMember =>
+                EtcdMemberSerializer.Read(existingMember with { Name = "", ClientUrls = [] }, attributes.RootElement) with
                 {
-                    PeerUrls = existing.PeerUrls,
+                    PeerUrls = existingMember.PeerUrls,
                 });
     }
 
     private bool TryUpdate(ulong id, Func<EtcdMemberInfo, EtcdMemberInfo> change)
     {
-        if (!_members.TryGetValue(id, out EtcdMemberInfo? existing))
+        if (!_members.TryGetValue(id, out EtcdMemberInfo? existingMember))
             return false;
-        _members[id] = change(existing);
+        _members[id] = change(existingMember);
         return true;
     }
 }

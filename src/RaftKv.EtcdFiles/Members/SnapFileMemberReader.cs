@@ -42,8 +42,8 @@ internal static class SnapFileMemberReader
         ProtoReader file = new(bytes);
         while (file.MoveNext())
         {
-            checksum = file.Field == 1 ? file.Number : checksum;
-            snapshot = file.Field == 2 ? file.Bytes.ToArray() : snapshot;
+            checksum = file.FieldNumber == 1 ? file.NumberValue : checksum;
+            snapshot = file.FieldNumber == 2 ? file.Bytes.ToArray() : snapshot;
         }
         if (file.IsMalformed || snapshot.Length == 0 || checksum != Crc32C.Compute(snapshot))
             return null;
@@ -52,20 +52,20 @@ internal static class SnapFileMemberReader
         ProtoReader confState = new(FindField(FindField(snapshot, 2), 1));
         while (members is not null && confState.MoveNext())
         {
-            ulong id = confState.Number;
-            if (confState.Field == LearnersField && members.Members.FirstOrDefault(member => member.Id == id) is { } learner)
+            ulong id = confState.NumberValue;
+            if (confState.FieldNumber == LearnersField && members.Members.FirstOrDefault(member => member.Id == id) is { } learner)
                 members.Add(learner with { IsLearner = true });
         }
         return members;
     }
 
-    private static ReadOnlySpan<byte> FindField(ReadOnlySpan<byte> message, int number)
+    private static ReadOnlySpan<byte> FindField(ReadOnlySpan<byte> message, int fieldNumber)
     {
-        ProtoReader fields = new(message);
-        while (fields.MoveNext())
+        ProtoReader fieldReader = new(message);
+        while (fieldReader.MoveNext())
         {
-            if (fields.Field == number)
-                return fields.Bytes;
+            if (fieldReader.FieldNumber == fieldNumber)
+                return fieldReader.Bytes;
         }
         return default;
     }
@@ -77,12 +77,12 @@ internal static class SnapFileMemberReader
             using JsonDocument store = JsonDocument.Parse(json, JsonOptions);
             JsonElement root = Child(store.RootElement, "Root");
             EtcdMembership members = new();
-            AddKeys(members.V2Keys, V2StoreKeyTracker.Root[..^1], Child(Child(root, "Children"), "1"));
+            AddKeys(members.V2Keys, V2StoreKeyTracker.RootPrefix[..^1], Child(Child(root, "Children"), "1"));
             JsonElement cluster = Child(Child(root, "Children"), "0");
             foreach (JsonProperty member in Children(Child(Child(cluster, "Children"), "members")))
                 members.Add(ReadMember(member));
-            foreach (JsonProperty removed in Children(Child(Child(cluster, "Children"), "removed_members")))
-                members.Remove(ParseId(removed));
+            foreach (JsonProperty removedMember in Children(Child(Child(cluster, "Children"), "removed_members")))
+                members.Remove(ParseId(removedMember));
             members.Version = Child(Child(Child(cluster, "Children"), "version"), "Value") is { ValueKind: JsonValueKind.String } version
                 ? version.GetString()
                 : null;
@@ -102,7 +102,7 @@ internal static class SnapFileMemberReader
             foreach (JsonProperty child in Children(node))
                 AddKeys(keys, $"{path}/{child.Name}", child.Value);
         }
-        else if (path.Length >= V2StoreKeyTracker.Root.Length)
+        else if (path.Length >= V2StoreKeyTracker.RootPrefix.Length)
         {
             keys.Add(
                 path, Child(node, "ExpireTime") is { ValueKind: JsonValueKind.String } time && time.TryGetDateTimeOffset(out DateTimeOffset expiresAt)

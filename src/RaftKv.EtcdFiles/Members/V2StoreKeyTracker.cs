@@ -9,13 +9,13 @@ namespace RaftKv.EtcdFiles.Members;
 internal sealed class V2StoreKeyTracker
 {
     /// <summary>The path prefix of the clients' keys.</summary>
-    public const string Root = "/1/";
+    public const string RootPrefix = "/1/";
 
     // Maps each key to its expiry time, or to 0 if it never expires.
     private readonly SortedDictionary<string, long> _expiryByKey = new(StringComparer.Ordinal);
 
     /// <summary>The first key, as clients name it, or null if there are no keys.</summary>
-    public string? FirstKey => _expiryByKey.Count == 0 ? null : _expiryByKey.Keys.First()[(Root.Length - 1)..];
+    public string? FirstKey => _expiryByKey.Count == 0 ? null : _expiryByKey.Keys.First()[(RootPrefix.Length - 1)..];
 
     /// <summary>Adds a key.</summary>
     /// <param name="path">The key's path, including the root.</param>
@@ -28,9 +28,9 @@ internal sealed class V2StoreKeyTracker
         string path = request.Path;
         if (request.Method == "SYNC")
             RemoveWhere((_, expiresAt) => expiresAt != 0 && expiresAt <= request.SyncTime);
-        else if (request.Method == "POST" && !request.IsDirectory && $"{path}/".StartsWith(Root, StringComparison.Ordinal))
+        else if (request.Method == "POST" && !request.IsDirectory && $"{path}/".StartsWith(RootPrefix, StringComparison.Ordinal))
             Add($"{path}/{index}", request.ExpiresAt);       // etcd generates the real key name.
-        else if (!path.StartsWith(Root, StringComparison.Ordinal))
+        else if (!path.StartsWith(RootPrefix, StringComparison.Ordinal))
             return;
         else if (request.Method == "PUT" && !request.IsDirectory)
             Put(request);
@@ -49,8 +49,8 @@ internal sealed class V2StoreKeyTracker
 
     private void RemoveWhere(Func<string, long, bool> shouldRemove)
     {
-        string[] removed = [.. _expiryByKey.Where(key => shouldRemove(key.Key, key.Value)).Select(key => key.Key)];
-        foreach (string key in removed)
+        string[] removedKeys = [.. _expiryByKey.Where(key => shouldRemove(key.Key, key.Value)).Select(key => key.Key)];
+        foreach (string key in removedKeys)
             _expiryByKey.Remove(key);
     }
 }

@@ -7,18 +7,18 @@ internal ref struct ProtoReader(ReadOnlySpan<byte> message)
 {
     private const int VarintBytesMax = 10;
 
-    private ReadOnlySpan<byte> _rest = message;
+    private ReadOnlySpan<byte> _remainingBytes = message;
 
     /// <summary>Whether the input was malformed.</summary>
     public bool IsMalformed { get; private set; }
 
     /// <summary>The number of the current field.</summary>
-    public int Field { get; private set; }
+    public int FieldNumber { get; private set; }
 
     /// <summary>Whether the current field is length-delimited instead of numeric.</summary>
-    public bool IsBytes { get; private set; }
+    public bool IsLengthDelimited { get; private set; }
 
-    public ulong Number { get; private set; }
+    public ulong NumberValue { get; private set; }
 
     public ReadOnlySpan<byte> Bytes { get; private set; }
 
@@ -27,37 +27,37 @@ internal ref struct ProtoReader(ReadOnlySpan<byte> message)
 
     public bool MoveNext()
     {
-        if (_rest.IsEmpty || IsMalformed)
+        if (_remainingBytes.IsEmpty || IsMalformed)
             return false;
-        Number = 0;
+        NumberValue = 0;
         Bytes = default;
         if (!TryReadVarint(out ulong tag) || tag >> 3 is 0 or > int.MaxValue)
-            return Fail();
-        (Field, IsBytes) = ((int)(tag >> 3), (tag & 7) == 2);
+            return MarkMalformed();
+        (FieldNumber, IsLengthDelimited) = ((int)(tag >> 3), (tag & 7) == 2);
         switch (tag & 7)
         {
             case 0:
                 bool isComplete = TryReadVarint(out ulong number);
-                Number = number;
-                return isComplete || Fail();
-            case 1 when _rest.Length >= sizeof(ulong):
-                Number = BinaryPrimitives.ReadUInt64LittleEndian(_rest);
-                _rest = _rest[sizeof(ulong)..];
+                NumberValue = number;
+                return isComplete || MarkMalformed();
+            case 1 when _remainingBytes.Length >= sizeof(ulong):
+                NumberValue = BinaryPrimitives.ReadUInt64LittleEndian(_remainingBytes);
+                _remainingBytes = _remainingBytes[sizeof(ulong)..];
                 return true;
-            case 2 when TryReadVarint(out ulong length) && length <= (ulong)_rest.Length:
-                Bytes = _rest[..(int)length];
-                _rest = _rest[(int)length..];
+            case 2 when TryReadVarint(out ulong length) && length <= (ulong)_remainingBytes.Length:
+                Bytes = _remainingBytes[..(int)length];
+                _remainingBytes = _remainingBytes[(int)length..];
                 return true;
-            case 5 when _rest.Length >= sizeof(uint):
-                Number = BinaryPrimitives.ReadUInt32LittleEndian(_rest);
-                _rest = _rest[sizeof(uint)..];
+            case 5 when _remainingBytes.Length >= sizeof(uint):
+                NumberValue = BinaryPrimitives.ReadUInt32LittleEndian(_remainingBytes);
+                _remainingBytes = _remainingBytes[sizeof(uint)..];
                 return true;
             default:
-                return Fail();
+                return MarkMalformed();
         }
     }
 
-    private bool Fail()
+    private bool MarkMalformed()
     {
         IsMalformed = true;
         return false;
@@ -66,12 +66,12 @@ internal ref struct ProtoReader(ReadOnlySpan<byte> message)
     private bool TryReadVarint(out ulong number)
     {
         number = 0;
-        for (int index = 0; index < Math.Min(VarintBytesMax, _rest.Length); index++)
+        for (int index = 0; index < Math.Min(VarintBytesMax, _remainingBytes.Length); index++)
         {
-            number |= (ulong)(_rest[index] & 0x7F) << (7 * index);
-            if (_rest[index] < 0x80)
+            number |= (ulong)(_remainingBytes[index] & 0x7F) << (7 * index);
+            if (_remainingBytes[index] < 0x80)
             {
-                _rest = _rest[(index + 1)..];
+                _remainingBytes = _remainingBytes[(index + 1)..];
                 return true;
             }
         }

@@ -99,14 +99,14 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
 
     private long NewestRevision()
     {
-        long newest = Math.Max(1, EtcdDatabase.CompactedRevision(_meta));
+        long newestRevision = Math.Max(1, EtcdDatabase.CompactedRevision(_meta));
         BoltCursor cursor = _database.Read(EtcdDatabase.Keys);
         while (cursor.MoveNext())
         {
             if (EtcdDatabase.TryReadPlace(cursor.Key, out long revision, out _, out _))
-                newest = Math.Max(newest, revision);
+                newestRevision = Math.Max(newestRevision, revision);
         }
-        return newest;
+        return newestRevision;
     }
 
     private static void CheckDigest(string path, Action<long, long>? progress)

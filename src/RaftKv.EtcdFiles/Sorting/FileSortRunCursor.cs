@@ -9,14 +9,14 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="count">The number of versions.</param>
 internal sealed class FileSortRunCursor(SpillRangeReader sortKeys, SpillRangeReader? records, int count) : SortRunCursor
 {
-    private int _remaining = count;
+    private int _remainingCount = count;
     private bool _isRecordRead = true;
 
     public override bool MoveNext()
     {
         if (!_isRecordRead)
             records?.Read(CurrentKey.RecordLength);
-        if (_remaining-- == 0)
+        if (_remainingCount-- == 0)
             return false;
         CurrentKey = MemoryMarshal.Read<VersionSortKey>(sortKeys.Read(Unsafe.SizeOf<VersionSortKey>()));
         _isRecordRead = false;

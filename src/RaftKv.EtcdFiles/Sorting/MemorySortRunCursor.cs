@@ -3,13 +3,13 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <summary>A sorted run that stayed in memory.</summary>
 internal sealed class MemorySortRunCursor(SortRunBuffer buffer) : SortRunCursor
 {
-    private int _next;
+    private int _nextIndex;
 
     public override bool MoveNext()
     {
-        if (_next == buffer.Count)
+        if (_nextIndex == buffer.Count)
             return false;
-        CurrentKey = buffer.SortKeys[_next++];
+        CurrentKey = buffer.SortKeys[_nextIndex++];
         return true;
     }
 

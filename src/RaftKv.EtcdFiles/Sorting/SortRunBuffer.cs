@@ -23,13 +23,13 @@ internal sealed class SortRunBuffer(int bytes) : IDisposable
     /// <summary>Adds a version, if there is room.</summary>
     public bool TryAdd(long revision, int subRevision, bool isDeletion, ReadOnlySpan<byte> record)
     {
-        long needed = _recordBytes + record.Length + ((Count + 1L) * Unsafe.SizeOf<VersionSortKey>());
-        if (needed > _memory.Length)
+        long neededBytes = _recordBytes + record.Length + ((Count + 1L) * Unsafe.SizeOf<VersionSortKey>());
+        if (neededBytes > _memory.Length)
         {
             if (Count > 0)
                 return false;
             _memory.Dispose();
-            _memory = new NativeMemoryBlock(RoundUp(checked((int)needed)));
+            _memory = new NativeMemoryBlock(RoundUp(checked((int)neededBytes)));
         }
         record.CopyTo(_memory.Span[_recordBytes..]);
         Count++;

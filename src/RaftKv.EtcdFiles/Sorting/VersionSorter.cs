@@ -72,17 +72,17 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
         ArgumentNullException.ThrowIfNull(writer);
         Span<byte> key = stackalloc byte[EtcdDatabase.RevisionKeyBytesMax];
         PriorityQueue<SortRunCursor, VersionSortKey> runs = OpenRuns(writer.IsMeasuring);
-        (long Revision, int Order)? last = null;
+        (long Revision, int SubRevision)? lastPosition = null;
         while (runs.TryPeek(out SortRunCursor? run, out VersionSortKey sortKey))
         {
-            if ((sortKey.Revision, sortKey.SubRevision) != last)
+            if ((sortKey.Revision, sortKey.SubRevision) != lastPosition)
             {
                 int length = EtcdDatabase.WritePlace(key, sortKey.Revision, sortKey.SubRevision, sortKey.IsDeletion);
                 if (writer.IsMeasuring)
                     writer.AddLengthOnly(key[..length], sortKey.RecordLength);
                 else
                     writer.Add(key[..length], run.ReadRecord());
-                last = (sortKey.Revision, sortKey.SubRevision);
+                lastPosition = (sortKey.Revision, sortKey.SubRevision);
             }
             if (run.MoveNext())
                 runs.DequeueEnqueue(run, run.CurrentKey);
@@ -109,14 +109,14 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
 
     private PriorityQueue<SortRunCursor, VersionSortKey> OpenRuns(bool isMeasuring)
     {
-        int readAhead = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _runBytes / 2) / Math.Max(1, _fileRuns.Count), ReadAheadBytesMax);
+        int readAheadBytes = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _runBytes / 2) / Math.Max(1, _fileRuns.Count), ReadAheadBytesMax);
         IEnumerable<SortRunCursor> runs =
         [
             new MemorySortRunCursor(_currentRun),
             .. _memoryRuns.Select(run => new MemorySortRunCursor(run)),
             .. _fileRuns.Select(run => new FileSortRunCursor(
-                new SpillRangeReader(_file, run.Heads, run.Records, Math.Min(readAhead / 4, KeyReadAheadBytesMax)),
-                isMeasuring ? null : new SpillRangeReader(_file, run.Records, run.End, readAhead),
+                new SpillRangeReader(_file, run.Heads, run.Records, Math.Min(readAheadBytes / 4, KeyReadAheadBytesMax)),
+                isMeasuring ? null : new SpillRangeReader(_file, run.Records, run.End, readAheadBytes),
                 run.Count)),
         ];
         return new PriorityQueue<SortRunCursor, VersionSortKey>(runs.Where(run => run.MoveNext()).Select(run => (run, run.CurrentKey)));

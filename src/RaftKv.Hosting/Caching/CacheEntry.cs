@@ -30,37 +30,40 @@ internal readonly record struct CacheEntry(long ExpiresAt, TimeSpan SlidingExpir
     public static CacheEntry Create(ReadOnlyMemory<byte> value, DistributedCacheEntryOptions options, DateTimeOffset now)
     {
         DateTimeOffset? expiration = options.AbsoluteExpiration;
-        if (options.AbsoluteExpirationRelativeToNow is { } time && time < (expiration ?? DateTimeOffset.MaxValue) - now)
-            expiration = now + time;
+        if (options.AbsoluteExpirationRelativeToNow is { } relativeExpiration && relativeExpiration < (expiration ?? DateTimeOffset.MaxValue) - now)
+            expiration = now + relativeExpiration;
         if (expiration <= now)
             throw new ArgumentOutOfRangeException(nameof(options), expiration, "The absolute expiration must be in the future.");
-        long sliding = options.SlidingExpiration is { } window && window <= ILeases.TimeToLiveMax ? Math.Max(1, (long)window.TotalMilliseconds) : 0;
-        return new CacheEntry(expiration?.ToUnixTimeMilliseconds() ?? 0, TimeSpan.FromMilliseconds(sliding), 0, value).Touch(now);
+        long slidingMilliseconds = options.SlidingExpiration is { } window && window <= ILeases.TimeToLiveMax
+            ? Math.Max(1, (long)window.TotalMilliseconds)
+            : 0;
+        return new CacheEntry(expiration?.ToUnixTimeMilliseconds() ?? 0, TimeSpan.FromMilliseconds(slidingMilliseconds), 0, value).Touch(now);
     }
 
     /// <summary>Returns null if the bytes are not a cache entry.</summary>
-    public static CacheEntry? Decode(ReadOnlyMemory<byte> stored)
+    public static CacheEntry? Decode(ReadOnlyMemory<byte> storedBytes)
     {
-        if (stored.Length < HeaderBytes || !stored.Span.StartsWith(CachePrefixTracker.EntryMarker.Span))
+        if (storedBytes.Length < HeaderBytes || !storedBytes.Span.StartsWith(CachePrefixTracker.EntryMarker.Span))
             return null;
-        long expiresAt = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[1..]);
-        long sliding = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[9..]);
-        return sliding < 0
-            ? new CacheEntry(expiresAt, TimeSpan.FromSeconds((sliding >> 32) & int.MaxValue), sliding & uint.MaxValue, stored[HeaderBytes..])
+        long expiresAt = BinaryPrimitives.ReadInt64LittleEndian(storedBytes.Span[1..]);
+        long slidingField = BinaryPrimitives.ReadInt64LittleEndian(storedBytes.Span[9..]);
+        return slidingField < 0
+            ? new CacheEntry(
+                expiresAt, TimeSpan.FromSeconds((slidingField >> 32) & int.MaxValue), slidingField & uint.MaxValue, storedBytes[HeaderBytes..])
             : new CacheEntry(
-                expiresAt, TimeSpan.FromMilliseconds(Math.Min(sliding, ILeases.TimeToLiveMax.TotalMilliseconds)), 0, stored[HeaderBytes..]);
+                expiresAt, TimeSpan.FromMilliseconds(Math.Min(slidingField, ILeases.TimeToLiveMax.TotalMilliseconds)), 0, storedBytes[HeaderBytes..]);
     }
 
     public byte[] Encode()
     {
-        byte[] stored = new byte[HeaderBytes + Value.Length];
-        CachePrefixTracker.EntryMarker.CopyTo(stored);
-        BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(1), ExpiresAt);
+        byte[] storedBytes = new byte[HeaderBytes + Value.Length];
+        CachePrefixTracker.EntryMarker.CopyTo(storedBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(1), ExpiresAt);
         // The field also holds LastUseBound. Release 0.1.0 only checks it for zero, so replicas of both releases can share entries.
-        long sliding = LastUseBound == 0 ? (long)SlidingExpiration.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | LastUseBound;
-        BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(9), sliding);
-        Value.CopyTo(stored.AsMemory(HeaderBytes));
-        return stored;
+        long slidingField = LastUseBound == 0 ? (long)SlidingExpiration.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | LastUseBound;
+        BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(9), slidingField);
+        Value.CopyTo(storedBytes.AsMemory(HeaderBytes));
+        return storedBytes;
     }
 
     public bool HasExpired(DateTimeOffset now) => (ExpiresAt != 0 && ExpiresAt <= now.ToUnixTimeMilliseconds())
@@ -71,7 +74,7 @@ internal readonly record struct CacheEntry(long ExpiresAt, TimeSpan SlidingExpir
 
     /// <summary>Records a use. The time is set ahead, so that the next uses need no write and the entry never expires early.</summary>
     public CacheEntry Touch(DateTimeOffset now) => TracksLastUse
-        && (now + (SlidingExpiration / TouchesPerPeriod)).ToUnixTimeSeconds() + 1 is var until
-        ? this with { LastUseBound = until is > 0 and <= uint.MaxValue ? until : 0 }
+        && (now + (SlidingExpiration / TouchesPerPeriod)).ToUnixTimeSeconds() + 1 is var lastUseBound
+        ? this with { LastUseBound = lastUseBound is > 0 and <= uint.MaxValue ? lastUseBound : 0 }
         : this;
 }

@@ -13,7 +13,7 @@ namespace RaftKv.Hosting.Caching;
 /// </summary>
 internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
-    private readonly SharedLeasePool _leases = new(store.Leases, time) { RoundingStepDivisor = 16 };
+    private readonly SharedLeasePool _leasePool = new(store.Leases, time) { RoundingStepDivisor = 16 };
     private readonly byte[] _prefix = Encoding.UTF8.GetBytes(prefix);
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
@@ -49,13 +49,13 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         ArgumentNullException.ThrowIfNull(options);
         string storeKey = ToStoreKey(key);
         CacheEntry entry = CacheEntry.Create(value, options, time.GetUtcNow());
-        byte[] stored = entry.Encode();
+        byte[] encodedEntry = entry.Encode();
         for (bool needsNewLease = false; ; needsNewLease = true)
         {
-            long lease = await LeaseForAsync(storeKey, entry, needsNewLease, token).InPlace();
+            long leaseId = await LeaseForAsync(storeKey, entry, needsNewLease, token).InPlace();
             try
             {
-                await store.PutAsync(storeKey, stored, new PutOptions { Lease = lease, CachePrefix = _prefix }, token).InPlace();
+                await store.PutAsync(storeKey, encodedEntry, new PutOptions { Lease = leaseId, CachePrefix = _prefix }, token).InPlace();
                 return;
             }
             catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound && !needsNewLease)
@@ -68,11 +68,11 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
     // The condition keeps a concurrent Set or Remove from being undone.
     private async Task RecordUseAsync(string storeKey, KeyValue pair, CacheEntry entry, CancellationToken token)
     {
-        Transaction touch = Transaction.When(Compare.ModRevision(storeKey).Equal(pair.ModRevision))
+        Transaction touchTransaction = Transaction.When(Compare.ModRevision(storeKey).Equal(pair.ModRevision))
             .Then(Operation.Put(storeKey, entry.Touch(time.GetUtcNow()).Encode(), new PutOptions { KeepsLease = true }));
         try
         {
-            await store.TransactAsync(touch, token).InPlace();
+            await store.TransactAsync(touchTransaction, token).InPlace();
         }
         catch (Exception e) when (e is InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace or RaftKvError.AccessDenied })
         {
@@ -91,28 +91,29 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         if (entry.SlidingExpiration == TimeSpan.Zero)
         {
             // Reads enforce the exact expiration, so round the lease up to a power of two. Entries with different lifetimes can then share a lease.
-            TimeSpan remaining = DateTimeOffset.FromUnixTimeMilliseconds(entry.ExpiresAt) - time.GetUtcNow();
-            TimeSpan rounded = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(remaining.TotalSeconds))));
-            return entry.ExpiresAt == 0 || rounded > ILeases.TimeToLiveMax
+            TimeSpan remainingTime = DateTimeOffset.FromUnixTimeMilliseconds(entry.ExpiresAt) - time.GetUtcNow();
+            TimeSpan roundedTtl = TimeSpan.FromSeconds(
+                (long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(remainingTime.TotalSeconds))));
+            return entry.ExpiresAt == 0 || roundedTtl > ILeases.TimeToLiveMax
                 ? 0
-                : await _leases.AssignLeaseAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(storeKey), rounded), needsNewLease, token).InPlace();
+                : await _leasePool.AssignLeaseAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(storeKey), roundedTtl), needsNewLease, token).InPlace();
         }
         // Reuse the entry's lease if possible, because session state is rewritten frequently.
-        if (!needsNewLease && await store.GetAsync(storeKey, cancellationToken: token).InPlace() is { } existing
-            && CacheEntry.Decode(existing.Value) is { } old && old.SlidingSeconds == entry.SlidingSeconds
-            && await RenewLeaseAsync(existing.Lease, token).InPlace() >= entry.SlidingExpiration)
+        if (!needsNewLease && await store.GetAsync(storeKey, cancellationToken: token).InPlace() is { } existingPair
+            && CacheEntry.Decode(existingPair.Value) is { } oldEntry && oldEntry.SlidingSeconds == entry.SlidingSeconds
+            && await RenewLeaseAsync(existingPair.Lease, token).InPlace() >= entry.SlidingExpiration)
         {
-            return existing.Lease;
+            return existingPair.Lease;
         }
         return (await store.Leases.GrantAsync(entry.SlidingExpiration, cancellationToken: token).InPlace()).Id;
     }
 
     // Renews the lease and returns its time to live. Returns null if it has expired, which also deleted the entry.
-    private async ValueTask<TimeSpan?> RenewLeaseAsync(long lease, CancellationToken token)
+    private async ValueTask<TimeSpan?> RenewLeaseAsync(long leaseId, CancellationToken token)
     {
         try
         {
-            return (await store.Leases.KeepAliveAsync(lease, token).InPlace()).TimeToLive;
+            return (await store.Leases.KeepAliveAsync(leaseId, token).InPlace()).TimeToLive;
         }
         catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound)
         {

@@ -5,7 +5,8 @@ using RaftKv.Node.Telemetry;
 namespace RaftKv.Hosting.Health;
 
 /// <summary>The readiness check. It passes when the member is ready, and the live settings and replicated objects have caught up.</summary>
-internal sealed class ReadinessHealthCheck(KeyValueStore store, IEnumerable<SettingsCatchUpTracker> settings, ObjectReadinessProbe[] objects)
+internal sealed class ReadinessHealthCheck(
+    KeyValueStore store, IEnumerable<SettingsCatchUpTracker> settingsTrackers, ObjectReadinessProbe[] objectProbes)
     : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
@@ -14,7 +15,7 @@ internal sealed class ReadinessHealthCheck(KeyValueStore store, IEnumerable<Sett
         KeyValueStoreStatus status = store.Status;
         string? notReadyReason = status.NotReadyReason ?? await FindNotReadyReasonAsync(cancellationToken).ConfigureAwait(false);
         string? warning = status.WriteRefusal
-            ?? objects.Select(static replica => replica.Warning).FirstOrDefault(static text => text is not null) ?? status.HistoryWarning;
+            ?? objectProbes.Select(static probe => probe.Warning).FirstOrDefault(static text => text is not null) ?? status.HistoryWarning;
         if (notReadyReason is null && warning is not null)
             return HealthCheckResult.Degraded(warning);
         return notReadyReason is null
@@ -26,13 +27,13 @@ internal sealed class ReadinessHealthCheck(KeyValueStore store, IEnumerable<Sett
     {
         try
         {
-            foreach (SettingsCatchUpTracker progress in settings)
+            foreach (SettingsCatchUpTracker tracker in settingsTrackers)
             {
-                if (!await progress.HasCaughtUpAsync(store, cancellationToken).ConfigureAwait(false))
+                if (!await tracker.HasCaughtUpAsync(store, cancellationToken).ConfigureAwait(false))
                     return "The live settings have not caught up with the store.";
             }
-            foreach (ObjectReadinessProbe replica in objects)
-                await replica.EnsureReadyAsync(cancellationToken).ConfigureAwait(false);
+            foreach (ObjectReadinessProbe probe in objectProbes)
+                await probe.EnsureReadyAsync(cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (RaftKvException failure)

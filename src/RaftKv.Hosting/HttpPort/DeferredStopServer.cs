@@ -20,7 +20,7 @@ internal sealed class DeferredStopServer : IServer
     private static readonly TimeSpan AbortTimeout = TimeSpan.FromSeconds(1);
 
     private readonly IServer _kestrel;
-    private readonly PeerUpgradeMiddleware _endpoint;
+    private readonly PeerUpgradeMiddleware _peerMiddleware;
     private readonly TimeSpan _shutdownTimeout;
 
     // A separate shutdown timer. The host disposes of its own when its stop ends, while Kestrel may still be sending the last responses.
@@ -28,7 +28,7 @@ internal sealed class DeferredStopServer : IServer
 
     private DeferredStopServer(IServer kestrel, IServiceProvider services)
     {
-        (_kestrel, _endpoint) = (kestrel, services.GetRequiredService<PeerUpgradeMiddleware>());
+        (_kestrel, _peerMiddleware) = (kestrel, services.GetRequiredService<PeerUpgradeMiddleware>());
         _shutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
         // Callbacks run newest first. The stores register theirs later, so they close before this one runs.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(() => _ = CloseAsync());
@@ -52,25 +52,25 @@ internal sealed class DeferredStopServer : IServer
         where TContext : notnull
     {
         await _kestrel.StartAsync(application, cancellationToken).ConfigureAwait(false);
-        _endpoint.MarkListening();
+        _peerMiddleware.MarkListening();
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        if (!_endpoint.HasMembers)
+        if (!_peerMiddleware.HasMembers)
         {
             await _kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
             return;
         }
         _deadline ??= new CancellationTokenSource(_shutdownTimeout, TimeProvider.System);
-        await _endpoint.PrepareStopAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        Task drained = _endpoint.DrainAsync();
-        await drained.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (drained.IsCompleted)
+        await _peerMiddleware.PrepareStopAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task drainTask = _peerMiddleware.DrainAsync();
+        await drainTask.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (drainTask.IsCompleted)
             return;
         // The shutdown timeout has passed. Abort the requests, but keep the members connected, because other services must still release locks.
-        _endpoint.AbortRequests();
-        await drained.WaitAsync(AbortTimeout, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _peerMiddleware.AbortRequests();
+        await drainTask.WaitAsync(AbortTimeout, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // Does nothing: the service container disposes of Kestrel, and Kestrel's Dispose waits until it has stopped.

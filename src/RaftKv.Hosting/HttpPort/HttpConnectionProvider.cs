@@ -17,7 +17,7 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
 {
     private const int BacklogMax = 128;
 
-    private readonly CancellationTokenSource _closed = new();
+    private readonly CancellationTokenSource _closedSource = new();
 
     // Connections queue here while the store is not open. When the queue is full, the oldest is closed, because its sender has long timed out.
     private readonly Channel<MemberConnection> _backlog = Channel.CreateBounded<MemberConnection>(
@@ -27,7 +27,7 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
 
     public string ClusterId => options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
 
-    public bool IsClosed => _closed.IsCancellationRequested;
+    public bool IsClosed => _closedSource.IsCancellationRequested;
 
     public static IPEndPoint ToEndPoint(IPAddress address, int port) => new(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
 
@@ -46,22 +46,22 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _backlog.Reader.ReadAsync(cancellationToken);
 
     /// <summary>Hands a request's stream to the member. Completes when the member has released the stream.</summary>
-    public async Task ServeAsync(Stream stream, EndPoint? remote, EndPoint? localEndPoint)
+    public async Task ServeAsync(Stream stream, EndPoint? remoteEndPoint, EndPoint? localEndPoint)
     {
-        TaskCompletionSource released = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        HttpTunnel tunnel = new(stream, released.SetResult);
-        using CancellationTokenRegistration closing = _closed.Token.Register(tunnel.Dispose);
-        _backlog.Writer.TryWrite(new MemberConnection(tunnel) { RemoteAddress = remote, OwnAddress = localEndPoint });
-        await released.Task.ConfigureAwait(false);
+        TaskCompletionSource connectionReleased = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        HttpTunnel tunnel = new(stream, connectionReleased.SetResult);
+        using CancellationTokenRegistration closeRegistration = _closedSource.Token.Register(tunnel.Dispose);
+        _backlog.Writer.TryWrite(new MemberConnection(tunnel) { RemoteAddress = remoteEndPoint, OwnAddress = localEndPoint });
+        await connectionReleased.Task.ConfigureAwait(false);
     }
 
     /// <summary>Called when the store has stopped. Ends the requests whose streams are still open.</summary>
-    public void Dispose() => _closed.Cancel();
+    public void Dispose() => _closedSource.Cancel();
 
     // Chooses the address to advertise. The OS picks a connection's local address, and the server may not be listening on that one.
-    private IPEndPoint ChooseAdvertisedAddress(IPEndPoint[] listeners, EndPoint dialed, IPAddress localAddress)
+    private IPEndPoint ChooseAdvertisedAddress(IPEndPoint[] listeners, EndPoint dialedAddress, IPAddress localAddress)
     {
-        IPEndPoint localEndPoint = ToEndPoint(localAddress, ChoosePort([.. listeners.Select(static listener => listener.Port)], dialed));
+        IPEndPoint localEndPoint = ToEndPoint(localAddress, ChoosePort([.. listeners.Select(static listener => listener.Port)], dialedAddress));
         IPEndPoint[] listenersOnPort = [.. listeners.Where(listener => listener.Port == localEndPoint.Port)];
         return listenersOnPort.Any(
             listener => listener.Equals(localEndPoint) || listener.Address.Equals(IPAddress.Any) || listener.Address.Equals(IPAddress.IPv6Any))
@@ -71,8 +71,8 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     }
 
     // If the application has several ports, prefers the one that is listed in Peers, and then the one that was dialed.
-    private int ChoosePort(int[] ports, EndPoint dialed) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
-        .Select(static entry => MemberEndPoint.TryParse(entry, out EndPoint? listed) ? listed : null).Append(dialed)
+    private int ChoosePort(int[] ports, EndPoint dialedAddress) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
+        .Select(static entry => MemberEndPoint.TryParse(entry, out EndPoint? listedAddress) ? listedAddress : null).Append(dialedAddress)
         .Select(static address => (address as IPEndPoint)?.Port ?? (address as DnsEndPoint)?.Port ?? 0)
         .FirstOrDefault(ports.Contains, ports[0]);
 }

@@ -13,16 +13,17 @@ internal sealed class HttpPortLifetimeService(KeyValueStore store, RaftKvOptions
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         // An in-memory store has no connections.
-        if (options.Connections is not HttpConnectionProvider connections)
+        if (options.Connections is not HttpConnectionProvider connectionProvider)
             return Task.CompletedTask;
         IServer server = services.GetService<IServer>()
             ?? throw new InvalidOperationException("UseHttpPort requires a web application, but this application has no server. "
                 + "Remove the call to use a separate TCP port.");
         _closesStoreBeforeServer = server is not DeferredStopServer;
-        PeerUpgradeMiddleware endpoint = services.GetRequiredService<PeerUpgradeMiddleware>();
-        endpoint.Add(connections, store);
-        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(endpoint.MarkListening);
-        _ = store.Completion.ContinueWith(_ => connections.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        PeerUpgradeMiddleware peerMiddleware = services.GetRequiredService<PeerUpgradeMiddleware>();
+        peerMiddleware.Add(connectionProvider, store);
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(peerMiddleware.MarkListening);
+        _ = store.Completion.ContinueWith(
+            _ => connectionProvider.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
         return Task.CompletedTask;
     }
 

@@ -13,12 +13,12 @@ internal sealed class HttpRequestDrainer
     // REFUSED_STREAM tells an HTTP/2 client that the request was not processed and is safe to retry (RFC 9113, section 8.7).
     private const int RefusedStreamErrorCode = 7;
 
-    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _drainedSignal = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The connections that have carried a request of the application. The table is weak, so closed connections drop out.
     private readonly ConditionalWeakTable<IConnectionLifetimeNotificationFeature, object?> _connections = [];
 
-    private readonly CancellationTokenSource _abort = new();
+    private readonly CancellationTokenSource _abortSource = new();
 
     // The number of requests in flight, plus one until the drain begins.
     private int _inFlightCount = 1;
@@ -28,15 +28,15 @@ internal sealed class HttpRequestDrainer
     public Task DrainAsync()
     {
         if (Interlocked.Exchange(ref _isDraining, true))
-            return _drained.Task;
+            return _drainedSignal.Task;
         foreach ((IConnectionLifetimeNotificationFeature connection, _) in _connections)
             connection.RequestClose();
         DecrementInFlight();
-        return _drained.Task;
+        return _drainedSignal.Task;
     }
 
     /// <summary>Aborts the requests that are still in flight.</summary>
-    public void Abort() => _abort.Cancel();
+    public void Abort() => _abortSource.Cancel();
 
     public async Task ServeAsync(HttpContext context, RequestDelegate application)
     {
@@ -46,7 +46,8 @@ internal sealed class HttpRequestDrainer
         Interlocked.Increment(ref _inFlightCount);
         try
         {
-            using CancellationTokenRegistration abort = _abort.Token.UnsafeRegister(static context => ((HttpContext)context!).Abort(), context);
+            using CancellationTokenRegistration abortRegistration = _abortSource.Token.UnsafeRegister(
+                static context => ((HttpContext)context!).Abort(), context);
             if (Volatile.Read(ref _isDraining))
                 Refuse(context, connection);
             else
@@ -61,8 +62,8 @@ internal sealed class HttpRequestDrainer
     // Aborts without a response, like a closed port. Proxies retry on another replica after a connection error, but usually forward a status code.
     private static void Refuse(HttpContext context, IConnectionLifetimeNotificationFeature? connection)
     {
-        if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpResetFeature>() is { } stream)
-            stream.Reset(RefusedStreamErrorCode);
+        if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpResetFeature>() is { } resetFeature)
+            resetFeature.Reset(RefusedStreamErrorCode);
         else
             context.Abort();
         connection?.RequestClose();
@@ -71,6 +72,6 @@ internal sealed class HttpRequestDrainer
     private void DecrementInFlight()
     {
         if (Interlocked.Decrement(ref _inFlightCount) == 0)
-            _drained.TrySetResult();
+            _drainedSignal.TrySetResult();
     }
 }

@@ -18,7 +18,7 @@ internal sealed class PeerUpgradeMiddleware(IServiceProvider services) : IStartu
     // Shorter than the member's connect timeout, so that the error reports the real cause: the application is not listening.
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(3);
 
-    private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _listeningSignal = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly HttpRequestDrainer _drainer = new();
     private readonly Lock _lock = new();
     private volatile HttpConnectionProvider[] _providers = [];
@@ -32,14 +32,14 @@ internal sealed class PeerUpgradeMiddleware(IServiceProvider services) : IStartu
         ICollection<string> urls = services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
         _boundAddresses = [.. urls.Select(BindingAddress.Parse).Where(static url => url.Port > 0)
             .Select(static url => new IPEndPoint(IPAddress.TryParse(url.Host, out IPAddress? host) ? host : IPAddress.Any, url.Port))];
-        _listening.TrySetResult();
+        _listeningSignal.TrySetResult();
     }
 
     /// <summary>Waits briefly until the server is listening, and returns its addresses. A host name is treated as the wildcard address.</summary>
     public async Task<IPEndPoint[]> GetBoundAddressesAsync(CancellationToken token)
     {
-        await _listening.Task.WaitAsync(StartTimeout, TimeProvider.System, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!_listening.Task.IsCompleted)
+        await _listeningSignal.Task.WaitAsync(StartTimeout, TimeProvider.System, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!_listeningSignal.Task.IsCompleted)
             throw new IOException("this application is not listening yet; with UseHttpPort, startup must not wait for the other members");
         return _boundAddresses;
     }
@@ -82,8 +82,8 @@ internal sealed class PeerUpgradeMiddleware(IServiceProvider services) : IStartu
             return;
         }
         DisableRequestLimits(context.Features);
-        Stream stream = context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connect
-            ? await connect.AcceptAsync().ConfigureAwait(false)
+        Stream stream = context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connectFeature
+            ? await connectFeature.AcceptAsync().ConfigureAwait(false)
             : await UpgradeAsync(context).ConfigureAwait(false);
         ConnectionInfo connection = context.Connection;
         await provider.ServeAsync(stream, ToEndPoint(connection.RemoteIpAddress, connection.RemotePort), ToEndPoint(

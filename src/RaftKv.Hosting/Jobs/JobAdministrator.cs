@@ -12,14 +12,15 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     /// <summary>Lists the jobs from one member's copy, which works without a leader.</summary>
     public async Task<JobList> ListAsync(Func<KeyValue, bool>? isVisible, CancellationToken cancellationToken)
     {
-        RangeOptions localRead = new() { Serializable = true, Limit = ListedKeysMax };
-        RangeResult found = await store.RangeAsync(KeyRange.Prefix(JobKeys.RootPrefix), localRead, cancellationToken).ConfigureAwait(false);
+        RangeOptions localReadOptions = new() { Serializable = true, Limit = ListedKeysMax };
+        RangeResult rangeResult = await store.RangeAsync(
+            KeyRange.Prefix(JobKeys.RootPrefix), localReadOptions, cancellationToken).ConfigureAwait(false);
         DateTimeOffset now = clock.GetUtcNow();
-        IEnumerable<JobStatus> jobs = found.Items.Where(pair => isVisible?.Invoke(pair) ?? true)
+        IEnumerable<JobStatus> jobs = rangeResult.Items.Where(pair => isVisible?.Invoke(pair) ?? true)
             .GroupBy(static pair => pair.KeyText[JobKeys.RootPrefix.Length..].Split('/')[0])
-            .Select(pairs => new JobSnapshot(new JobKeys(pairs.Key), [.. pairs], found.Revision))
+            .Select(pairs => new JobSnapshot(new JobKeys(pairs.Key), [.. pairs], rangeResult.Revision))
             .Where(static job => job.StateRevision != 0).Select(job => job.ToStatus(job.FindSchedule(), now));
-        return new JobList([.. jobs], found.More);
+        return new JobList([.. jobs], rangeResult.More);
     }
 
     /// <summary>Keeps attempts from starting. An attempt in progress continues.</summary>
@@ -46,12 +47,12 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     private static ChangePlan PlanPause(JobSnapshot job) => Accept(
         Transaction.Always(Operation.Put(job.Keys.PausedKey, "")),
         $"The job '{job.Keys.Name}' is paused.{(job.IsRunning ? " The run in progress continues unless you cancel it." : "")}",
-        job.LegacyReplicaCount == 0 ? null : $"{DescribeOldReplicas(job)} An old replica will ignore the pause, and may run the job.");
+        job.LegacyReplicaCount == 0 ? null : $"{DescribeLegacyReplicas(job)} An old replica will ignore the pause, and may run the job.");
 
     private ChangePlan PlanRun(JobSnapshot job)
     {
         string name = job.Keys.Name;
-        if (job.Replicas.Length == 0)
+        if (job.ReplicaRegistrations.Length == 0)
             return Refuse($"No replica has the job '{name}', so it cannot run. Start a replica that registers it.");
         if (job.State is not { } state)
             return Refuse(job.Problem ?? $"The job '{name}' is still starting. Try again.");
@@ -61,7 +62,7 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
             return Refuse($"An old replica, with RaftKv 0.3, runs the job '{name}', and would ignore the request. Upgrade that replica first.");
         string? warning = job.LegacyReplicaCount == 0
             ? null
-            : $"{DescribeOldReplicas(job)} If an old replica takes over, it will ignore the request.";
+            : $"{DescribeLegacyReplicas(job)} If an old replica takes over, it will ignore the request.";
         if (state.NextRetry is not null)
             return Accept(ReplaceState(job, state.WithRetry(null)), $"The failed run of the job '{name}' is retried now.", warning);
         if (job.TriggerDueTime is not null)
@@ -75,10 +76,10 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     // Jobs use the due time as an idempotency key, so an extra run needs one of its own, even if the clock is coarse or stands still.
     private DateTimeOffset ChooseDueTime(JobState state, JobSchedule? schedule)
     {
-        DateTimeOffset due = clock.GetUtcNow();
-        if (state.LastRun?.DueTime is { } lastDue && lastDue >= due && lastDue - due < JobState.ClockTolerance)
-            due = lastDue.AddMilliseconds(1);
-        return schedule?.NextDue(due.AddTicks(-1)) == due ? due.AddMilliseconds(1) : due;
+        DateTimeOffset dueTime = clock.GetUtcNow();
+        if (state.LastRun?.DueTime is { } lastDueTime && lastDueTime >= dueTime && lastDueTime - dueTime < JobState.ClockTolerance)
+            dueTime = lastDueTime.AddMilliseconds(1);
+        return schedule?.NextDueTime(dueTime.AddTicks(-1)) == dueTime ? dueTime.AddMilliseconds(1) : dueTime;
     }
 
     private static ChangePlan PlanCancel(JobSnapshot job, long fencingToken)
@@ -87,25 +88,25 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
             return Refuse(job.Problem ?? $"The job '{job.Keys.Name}' has no run in progress.");
         if (job.StateRevision != fencingToken)
             return Refuse($"That run of the job '{job.Keys.Name}' has already ended, and another one is in progress.");
-        Transaction fence = ReplaceState(job, job.State! with { Attempt = null });
+        Transaction fencingWrite = ReplaceState(job, job.State! with { Attempt = null });
         string message = $"The run of the job '{job.Keys.Name}' is canceled. It starts again{(job.IsPaused ? " when you resume the job" : "")}.";
         if (!job.RunsOnLegacyReplica)
-            return Accept(fence, message);
+            return Accept(fencingWrite, message);
         // Release 0.3 cancels its token only when it loses its registration.
         return Accept(
-            fence.Then(Operation.Delete(KeyRange.Single(job.Replicas[0].Key))), message,
+            fencingWrite.Then(Operation.Delete(KeyRange.Single(job.ReplicaRegistrations[0].Key))), message,
             "An old replica, with RaftKv 0.3, has the run. The next attempt may start before that replica notices. "
             + "If the run ignores its cancellation token, that replica does not run the job again until you restart it.");
     }
 
-    private static ChangePlan PlanRemoval(JobSnapshot job) => job.Replicas.Length > 0
+    private static ChangePlan PlanRemoval(JobSnapshot job) => job.ReplicaRegistrations.Length > 0
         ? Refuse($"A replica still has the job '{job.Keys.Name}', and would create it again. Remove the call to AddJob first, or pause the job.")
         : Accept(
-            Transaction.When(Compare.ModRevision(job.Keys.All).Less(job.Revision + 1)).Then(Operation.Delete(job.Keys.All)),
+            Transaction.When(Compare.ModRevision(job.Keys.AllKeys).Less(job.Revision + 1)).Then(Operation.Delete(job.Keys.AllKeys)),
             $"The job '{job.Keys.Name}' is removed.");
 
-    private static string DescribeOldReplicas(JobSnapshot job) =>
-        $"RaftKv 0.3 runs on {job.LegacyReplicaCount} of the job's {job.Replicas.Length} replicas.";
+    private static string DescribeLegacyReplicas(JobSnapshot job) =>
+        $"RaftKv 0.3 runs on {job.LegacyReplicaCount} of the job's {job.ReplicaRegistrations.Length} replicas.";
 
     private static Transaction ReplaceState(JobSnapshot job, JobState state) =>
         Transaction.When(Compare.ModRevision(job.Keys.StateKey).Equal(job.StateRevision)).Then(
@@ -116,14 +117,14 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
 
     private static ChangePlan Refuse(string reason) => new(null, new JobOperationResult(JobOperationOutcome.Refused, reason));
 
-    private async Task<JobOperationResult> ChangeAsync(string name, Func<JobSnapshot, ChangePlan> decide, CancellationToken cancellationToken)
+    private async Task<JobOperationResult> ChangeAsync(string name, Func<JobSnapshot, ChangePlan> createPlan, CancellationToken cancellationToken)
     {
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
         {
             JobSnapshot job = await JobSnapshot.ReadAsync(store, new JobKeys(name), cancellationToken).ConfigureAwait(false);
             if (!job.Exists || name.Contains('/', StringComparison.Ordinal))
                 return new JobOperationResult(JobOperationOutcome.NotFound, $"There is no job named '{name}'.");
-            ChangePlan plan = decide(job);
+            ChangePlan plan = createPlan(job);
             if (plan.Write is null || await store.TryCommitAsync(plan.Write, cancellationToken).ConfigureAwait(false) is null or { Succeeded: true })
                 return plan.Result;
         }

@@ -29,55 +29,56 @@ internal sealed class JobAttemptSupervisor(
     /// <param name="stopping">Canceled when the application stops.</param>
     public async Task RunAsync(JobAttempt attempt, HeldLease lease, Action<JobSnapshot> onSnapshot, CancellationToken stopping)
     {
-        using CancellationTokenSource done = new();
+        using CancellationTokenSource supervisionEnded = new();
         TaskCompletionSource leaseLost = new();
-        using CancellationTokenRegistration onLeaseEnded = lease.EndedToken.Register(() =>
+        using CancellationTokenRegistration leaseEndedRegistration = lease.EndedToken.Register(() =>
         {
             attempt.Cancel();
             leaseLost.SetResult();
         });
-        Task timedOut = Task.Delay(job.Timeout ?? Timeout.InfiniteTimeSpan, clock, done.Token);
-        Task fenced = WaitUntilFencedAsync(attempt.Run.FencingToken, onSnapshot, done.Token);
+        Task timeoutTask = Task.Delay(job.Timeout ?? Timeout.InfiniteTimeSpan, clock, supervisionEnded.Token);
+        Task fencedTask = WaitUntilFencedAsync(attempt.Run.FencingToken, onSnapshot, supervisionEnded.Token);
         attempt.Start(work, Scheduler.Of(_storeClock));
-        Task first = await Task.WhenAny(attempt.Completion, leaseLost.Task, timedOut, fenced).ConfigureAwait(false);
-        done.Cancel();
-        if (first != attempt.Completion)
-            await CancelAsync(attempt, first == leaseLost.Task ? LeaseLostGracePeriod : CancelGracePeriod, stopping).ConfigureAwait(false);
+        Task completedTask = await Task.WhenAny(attempt.Completion, leaseLost.Task, timeoutTask, fencedTask).ConfigureAwait(false);
+        supervisionEnded.Cancel();
+        if (completedTask != attempt.Completion)
+            await CancelAsync(attempt, completedTask == leaseLost.Task ? LeaseLostGracePeriod : CancelGracePeriod, stopping).ConfigureAwait(false);
 
         Exception? failure = attempt.Completion.IsCompleted ? await attempt.Completion.ConfigureAwait(false) : new OperationCanceledException();
-        if (first == fenced)
+        if (completedTask == fencedTask)
         {
-            await fenced.ConfigureAwait(false);
+            await fencedTask.ConfigureAwait(false);
             throw new OperationCanceledException("The run was canceled.", failure);
         }
-        if (first == timedOut && failure is not null)
+        if (completedTask == timeoutTask && failure is not null)
             throw new TimeoutException($"The run did not finish within its timeout of {job.Timeout:c}.", failure);
         if (failure is not null)
             ExceptionDispatchInfo.Throw(failure);
     }
 
-    private async Task CancelAsync(JobAttempt attempt, TimeSpan grace, CancellationToken stopping)
+    private async Task CancelAsync(JobAttempt attempt, TimeSpan gracePeriod, CancellationToken stopping)
     {
         attempt.Cancel();
         // During shutdown, the host decides how long the job may take.
-        Task graceTimer = stopping.IsCancellationRequested ? attempt.Completion : Task.Delay(grace, _storeClock, CancellationToken.None);
+        Task graceTimer = stopping.IsCancellationRequested ? attempt.Completion : Task.Delay(gracePeriod, _storeClock, CancellationToken.None);
         if (await Task.WhenAny(attempt.Completion, graceTimer).ConfigureAwait(false) != attempt.Completion)
-            JobLog.Abandoned(logger, job.Name, attempt.Run.DueTime, grace);
+            JobLog.Abandoned(logger, job.Name, attempt.Run.DueTime, gracePeriod);
     }
 
     // Returns when someone else has written or deleted the state, so that the attempt can no longer commit.
-    private async Task WaitUntilFencedAsync(long fencingToken, Action<JobSnapshot> onSnapshot, CancellationToken done)
+    private async Task WaitUntilFencedAsync(long fencingToken, Action<JobSnapshot> onSnapshot, CancellationToken cancellationToken)
     {
-        for (long seenRevision = fencingToken; !done.IsCancellationRequested;)
+        for (long seenRevision = fencingToken; !cancellationToken.IsCancellationRequested;)
         {
             try
             {
-                await KeyChangeWaiter.WaitForChangeAsync(store, job.Keys.All, seenRevision, onlyDeletes: false, done).ConfigureAwait(false);
-                JobSnapshot found = await JobSnapshot.ReadAsync(store, job.Keys, done).ConfigureAwait(false);
-                onSnapshot(found);
-                if (found.StateRevision != fencingToken)
+                await KeyChangeWaiter.WaitForChangeAsync(
+                    store, job.Keys.AllKeys, seenRevision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+                JobSnapshot snapshot = await JobSnapshot.ReadAsync(store, job.Keys, cancellationToken).ConfigureAwait(false);
+                onSnapshot(snapshot);
+                if (snapshot.StateRevision != fencingToken)
                     return;
-                seenRevision = found.Revision;
+                seenRevision = snapshot.Revision;
             }
             catch (RaftKvException)
             {

@@ -1,11 +1,13 @@
 namespace RaftKv.Hosting.Jobs;
 
 /// <summary>A job as this build of the application has registered it.</summary>
-internal sealed record JobDefinition(string Name, JobSchedule Schedule, MissedRuns Missed, TimeSpan? Timeout = null)
+internal sealed record JobDefinition(string Name, JobSchedule Schedule, MissedRuns MissedRunPolicy, TimeSpan? Timeout = null)
 {
     public JobKeys Keys { get; } = new(Name);
 
     /// <summary>The schedule in effect. It is the stored one, so that replicas of different versions agree on what is due.</summary>
     public JobSchedule ScheduleOf(JobState state) =>
-        state.Schedule != Schedule.Definition && JobSchedule.TryCreate(state.Schedule, out JobSchedule? stored, out _) ? stored : Schedule;
+        state.Schedule != Schedule.Definition && JobSchedule.TryCreate(state.Schedule, out JobSchedule? storedSchedule, out _)
+            ? storedSchedule
+            : Schedule;
 }

@@ -53,8 +53,8 @@ internal sealed class JobExecutor(
             Transaction writes = run.SealWrites();
             if (startedState.Triggered is not null)
                 writes = writes.Then(Operation.Delete(job.Keys.TriggerKey));
-            JobState completed = startedState.Complete(job.ScheduleOf(startedState), run.DueTime, clock.GetUtcNow());
-            if (await CommitAsync(completed, revision, writes, registration).ConfigureAwait(false))
+            JobState completedState = startedState.Complete(job.ScheduleOf(startedState), run.DueTime, clock.GetUtcNow());
+            if (await CommitAsync(completedState, revision, writes, registration).ConfigureAwait(false))
                 JobLog.Completed(logger, job.Name, run.DueTime);
             else if (await IsStateUnchangedAsync(revision, registration).ConfigureAwait(false))
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
@@ -78,18 +78,18 @@ internal sealed class JobExecutor(
         return true;
     }
 
-    private JobState BeginRetryBackoff(JobState startedState, DateTimeOffset due, Exception failure)
+    private JobState BeginRetryBackoff(JobState startedState, DateTimeOffset dueTime, Exception failure)
     {
         TimeSpan backoff = Node.Threads.Backoff.Delay(TimeSpan.FromSeconds(1), BackoffMax, startedState.Failures + 1L);
         DateTimeOffset now = clock.GetUtcNow();
         BackoffTask = Task.Delay(backoff, clock, CancellationToken.None);
-        JobLog.Failed(logger, job.Name, due, backoff, failure);
+        JobLog.Failed(logger, job.Name, dueTime, backoff, failure);
         string error = $"{failure.GetType().Name}: {failure.Message}";
         return startedState.WithRetry(now + backoff) with
         {
             Failures = startedState.Failures + 1,
             Attempt = null,
-            LastFailure = new JobState.RunResult(due, now, string.Concat(error.EnumerateRunes().Take(ErrorLengthMax))),
+            LastFailure = new JobState.RunResult(dueTime, now, string.Concat(error.EnumerateRunes().Take(ErrorLengthMax))),
         };
     }
 
@@ -97,10 +97,10 @@ internal sealed class JobExecutor(
         (await store.GetAsync(job.Keys.StateKey, cancellationToken: registration.Lease.EndedToken).ConfigureAwait(false))?.ModRevision == revision;
 
     // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
-    private async Task<bool> CommitAsync(JobState outcome, long revision, Transaction writes, WaitEntry registration)
+    private async Task<bool> CommitAsync(JobState newState, long revision, Transaction writes, WaitEntry registration)
     {
         Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.StateKey).Equal(revision), .. writes.Compares])
-            .Then([Operation.Put(job.Keys.StateKey, outcome.Serialize(), null), .. writes.Success]);
+            .Then([Operation.Put(job.Keys.StateKey, newState.Serialize(), null), .. writes.Success]);
         for (int attempt = 1; ; attempt++)
         {
             try

@@ -9,7 +9,7 @@ internal sealed record JobKeys(string Name)
 {
     public const string RootPrefix = "raftkv/jobs/";
 
-    public KeyRange All => KeyRange.Prefix($"{RootPrefix}{Name}/");
+    public KeyRange AllKeys => KeyRange.Prefix($"{RootPrefix}{Name}/");
 
     public string StateKey => $"{RootPrefix}{Name}/state";
 

@@ -14,11 +14,11 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider storeClock)
     // How long a lone replica waits for its peers. After an outage, replicas register one by one, and the first may have a wrong clock.
     private static readonly TimeSpan PeerTimeout = TimeSpan.FromSeconds(5);
 
-    private long? _aloneSince;
+    private long? _peerWaitStartedAt;
     private DateTimeOffset? _scheduleChangedAt;
 
     /// <summary>Whether this replica is waiting for its peers. The next decision may then differ even if nothing has changed.</summary>
-    public bool WaitsForPeers => _aloneSince is not null;
+    public bool WaitsForPeers => _peerWaitStartedAt is not null;
 
     /// <param name="state">The stored state, or null for a new job.</param>
     /// <param name="now">This replica's clock.</param>
@@ -29,13 +29,13 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider storeClock)
     public JobState? DecideNextState(
         JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> peerClocks, TimeSpan age, DateTimeOffset? trigger)
     {
-        DateTimeOffset[] clocks = [.. peerClocks.Append(now).Order()];
+        DateTimeOffset[] clockTimes = [.. peerClocks.Append(now).Order()];
         // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
-        if (state is not null && 2 * clocks.Count(state.IsAheadOf) == clocks.Length)
-            clocks = clocks[(clocks.Length / 2)..];
-        DateTimeOffset majorityTime = MajorityClock.MajorityTime(clocks);
-        bool needsPeers = clocks.Length == 1 && state is not null && (state.HasPeers || state.IsAheadOf(majorityTime));
-        _aloneSince = needsPeers ? _aloneSince ?? storeClock.GetTimestamp() : null;
+        if (state is not null && 2 * clockTimes.Count(state.IsAheadOf) == clockTimes.Length)
+            clockTimes = clockTimes[(clockTimes.Length / 2)..];
+        DateTimeOffset majorityTime = MajorityClock.MajorityTime(clockTimes);
+        bool needsPeers = clockTimes.Length == 1 && state is not null && (state.HasPeers || state.IsAheadOf(majorityTime));
+        _peerWaitStartedAt = needsPeers ? _peerWaitStartedAt ?? storeClock.GetTimestamp() : null;
 
         if (state is null)
         {
@@ -49,29 +49,31 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider storeClock)
         }
         if (state.Pending is not null)
             return state with { RetryAt = null };
-        if ((state.Triggered?.DueTime ?? trigger) is { } requested)
-            return state with { Triggered = new JobState.ExtraRun(job.ScheduleOf(state).InZone(requested)) };
-        if (_aloneSince is { } since && storeClock.GetElapsedTime(since) < PeerTimeout)
+        if ((state.Triggered?.DueTime ?? trigger) is { } requestedDueTime)
+            return state with { Triggered = new JobState.ExtraRun(job.ScheduleOf(state).InZone(requestedDueTime)) };
+        if (_peerWaitStartedAt is { } waitStartedAt && storeClock.GetElapsedTime(waitStartedAt) < PeerTimeout)
             return null;
-        if (clocks.Length == 1 && state.HasPeers)
+        if (clockTimes.Length == 1 && state.HasPeers)
             return state with { HasPeers = false };
-        if (clocks.Length >= 3 && !state.HasPeers)
+        if (clockTimes.Length >= 3 && !state.HasPeers)
         {
             // A new job's first replica set the cursor by its own clock. If that was behind, skip ahead, so the gap is not treated as missed.
-            bool wasCreatedBehind = state.LastRun is null && majorityTime - now > JobState.ClockTolerance;
-            return state with { HasPeers = true, Cursor = wasCreatedBehind ? majorityTime : state.Cursor };
+            bool wasCreatedWithSlowClock = state.LastRun is null && majorityTime - now > JobState.ClockTolerance;
+            return state with { HasPeers = true, Cursor = wasCreatedWithSlowClock ? majorityTime : state.Cursor };
         }
-        return state.IsAheadOf(majorityTime) ? state.Rewind(majorityTime) : Advance(state, majorityTime);
+        return state.IsAheadOf(majorityTime) ? state.Rewind(majorityTime) : AdvanceSchedule(state, majorityTime);
     }
 
     // A changed schedule takes effect when this replica first sees it. Runs that were due under the old schedule until then still happen.
-    private JobState? Advance(JobState state, DateTimeOffset majorityTime)
+    private JobState? AdvanceSchedule(JobState state, DateTimeOffset majorityTime)
     {
         bool isScheduleChanged = state.Schedule != job.Schedule.Definition;
-        DateTimeOffset until = isScheduleChanged && _scheduleChangedAt < majorityTime ? _scheduleChangedAt.Value : majorityTime;
-        _scheduleChangedAt = isScheduleChanged ? until : null;
-        if (state.FindDue(job.ScheduleOf(state), until, job.Missed) is { } due)
-            return state with { Pending = due };
-        return isScheduleChanged ? state with { Schedule = job.Schedule.Definition, Cursor = until > state.Cursor ? until : state.Cursor } : null;
+        DateTimeOffset cutoffTime = isScheduleChanged && _scheduleChangedAt < majorityTime ? _scheduleChangedAt.Value : majorityTime;
+        _scheduleChangedAt = isScheduleChanged ? cutoffTime : null;
+        if (state.FindDueTime(job.ScheduleOf(state), cutoffTime, job.MissedRunPolicy) is { } dueTime)
+            return state with { Pending = dueTime };
+        return isScheduleChanged
+            ? state with { Schedule = job.Schedule.Definition, Cursor = cutoffTime > state.Cursor ? cutoffTime : state.Cursor }
+            : null;
     }
 }

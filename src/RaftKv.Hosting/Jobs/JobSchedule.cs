@@ -10,14 +10,14 @@ internal sealed class JobSchedule
     private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan IntervalMax = TimeSpan.FromDays(3653);
 
-    private readonly Func<DateTimeOffset, DateTimeOffset?> _nextDue;
+    private readonly Func<DateTimeOffset, DateTimeOffset?> _getNextDueTime;
     private readonly TimeZoneInfo _zone;
 
     private JobSchedule(ScheduleDefinition definition)
     {
         Definition = definition;
         _zone = definition.Interval is null ? FindZone(definition.TimeZone ?? "") : TimeZoneInfo.Utc;
-        _nextDue = definition.Interval is { } interval ? FromInterval(interval) : FromCron(definition.Cron ?? "", _zone);
+        _getNextDueTime = definition.Interval is { } interval ? FromInterval(interval) : FromCron(definition.Cron ?? "", _zone);
     }
 
     public ScheduleDefinition Definition { get; }
@@ -38,35 +38,35 @@ internal sealed class JobSchedule
     }
 
     /// <summary>The first due time after a time, or null if there is none.</summary>
-    public DateTimeOffset? NextDue(DateTimeOffset after) => _nextDue(after);
+    public DateTimeOffset? NextDueTime(DateTimeOffset after) => _getNextDueTime(after);
 
     /// <summary>Gives a time the offset of the schedule's time zone.</summary>
     public DateTimeOffset InZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);
 
     /// <summary>Lists the next three due times, for the log.</summary>
-    public string DescribeNext(DateTimeOffset after)
+    public string DescribeNextDueTimes(DateTimeOffset after)
     {
         List<string> times = [];
-        for (DateTimeOffset? due = NextDue(after); due is { } time && times.Count < 3; due = NextDue(time))
+        for (DateTimeOffset? due = NextDueTime(after); due is { } time && times.Count < 3; due = NextDueTime(time))
             times.Add(time.ToString("ddd yyyy-MM-dd HH:mm:ss.FFF zzz", CultureInfo.InvariantCulture));
         return string.Join(", ", times);
     }
 
     /// <summary>The last due time in the range (after, until], or null if there is none.</summary>
-    /// <remarks>A binary search over <see cref="NextDue"/>, so that both agree around a change of daylight saving time.</remarks>
-    public DateTimeOffset? LastDue(DateTimeOffset after, DateTimeOffset until)
+    /// <remarks>A binary search over <see cref="NextDueTime"/>, so that both agree around a change of daylight saving time.</remarks>
+    public DateTimeOffset? LastDueTime(DateTimeOffset after, DateTimeOffset until)
     {
-        DateTimeOffset? last = null;
-        DateTimeOffset upper = until;
-        while (NextDue(last ?? after) is { } next && next <= until)
+        DateTimeOffset? lastDueTime = null;
+        DateTimeOffset upperBound = until;
+        while (NextDueTime(lastDueTime ?? after) is { } nextDueTime && nextDueTime <= until)
         {
-            DateTimeOffset middle = next.ToUniversalTime() + (upper - next) / 2;
-            if (NextDue(middle) is { } later && later <= until)
-                last = later;
+            DateTimeOffset midpoint = nextDueTime.ToUniversalTime() + (upperBound - nextDueTime) / 2;
+            if (NextDueTime(midpoint) is { } laterDueTime && laterDueTime <= until)
+                lastDueTime = laterDueTime;
             else
-                (last, upper) = (next, middle);
+                (lastDueTime, upperBound) = (nextDueTime, midpoint);
         }
-        return last;
+        return lastDueTime;
     }
 
     private static Func<DateTimeOffset, DateTimeOffset?> FromInterval(TimeSpan interval)
@@ -75,8 +75,8 @@ internal sealed class JobSchedule
             throw new FormatException($"The interval is {interval}, but must be between 100 ms and ten years.");
         return after =>
         {
-            long elapsed = (after - DateTimeOffset.UnixEpoch).Ticks % interval.Ticks;
-            return after.ToUniversalTime().AddTicks(elapsed < 0 ? -elapsed : interval.Ticks - elapsed);
+            long ticksIntoInterval = (after - DateTimeOffset.UnixEpoch).Ticks % interval.Ticks;
+            return after.ToUniversalTime().AddTicks(ticksIntoInterval < 0 ? -ticksIntoInterval : interval.Ticks - ticksIntoInterval);
         };
     }
 
@@ -115,6 +115,6 @@ internal sealed class JobSchedule
         }
         if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, TimeZoneInfo.Utc) is null)
             throw new FormatException($"The cron expression '{cron}' is never due. Check its day and month.");
-        return new ZonedCronSchedule(expression, zone, syntax.IsPeriodic).NextDue;
+        return new ZonedCronSchedule(expression, zone, syntax.IsPeriodic).NextDueTime;
     }
 }

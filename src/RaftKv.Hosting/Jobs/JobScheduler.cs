@@ -51,13 +51,13 @@ internal sealed class JobScheduler(
     {
         TraceSuppressor.Suppress();
         LogSchedule();
-        using CancellationTokenSource leaving = CancellationTokenSource.CreateLinkedTokenSource(draining, stopping);
+        using CancellationTokenSource drainOrStopSource = CancellationTokenSource.CreateLinkedTokenSource(draining, stopping);
         while (!draining.IsCancellationRequested && !stopping.IsCancellationRequested)
         {
             try
             {
                 WaitEntry entry = await store.Services.RegisterOnceAsync(
-                    job.Keys.ReplicaServiceName, EncodeRegistration(clock.GetUtcNow()), leaving.Token).ConfigureAwait(false);
+                    job.Keys.ReplicaServiceName, EncodeRegistration(clock.GetUtcNow()), drainOrStopSource.Token).ConfigureAwait(false);
                 await RunWhileRegisteredAsync(entry, draining, stopping).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (draining.IsCancellationRequested || stopping.IsCancellationRequested)
@@ -67,21 +67,21 @@ internal sealed class JobScheduler(
             catch (Exception failure)
             {
                 ReportFailure(failure);
-                await Task.Delay(RetryInterval, _storeClock, CancellationToken.None).WaitAsync(leaving.Token)
+                await Task.Delay(RetryInterval, _storeClock, CancellationToken.None).WaitAsync(drainOrStopSource.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
-    private byte[] EncodeRegistration(DateTimeOffset clockTime) => KeyRange.Bytes($"{JobKeys.FormatTime(clockTime)} {replicaName}");
+    private byte[] EncodeRegistration(DateTimeOffset clockTime) => KeyRange.ToUtf8($"{JobKeys.FormatTime(clockTime)} {replicaName}");
 
     private void LogSchedule()
     {
         ScheduleDefinition definition = job.Schedule.Definition;
-        string dueTimes = job.Schedule.DescribeNext(clock.GetUtcNow());
+        string dueTimes = job.Schedule.DescribeNextDueTimes(clock.GetUtcNow());
         JobLog.Scheduled(logger, job.Name, definition, dueTimes);
-        foreach (string difference in new CronSyntaxAnalyzer(definition.Cron ?? "").FindAmbiguities())
-            JobLog.Ambiguous(logger, job.Name, definition.Cron, difference);
+        foreach (string ambiguity in new CronSyntaxAnalyzer(definition.Cron ?? "").FindAmbiguities())
+            JobLog.Ambiguous(logger, job.Name, definition.Cron, ambiguity);
     }
 
     // A read that an attempt began may return after the scheduler's next read.
@@ -107,7 +107,8 @@ internal sealed class JobScheduler(
         {
             registration.StartMonitoring();
             // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
-            using CancellationTokenRegistration stop = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).NotifyEnded(), registration.Lease);
+            using CancellationTokenRegistration stopRegistration = stopping.UnsafeRegister(
+                static lease => ((HeldLease)lease!).NotifyEnded(), registration.Lease);
             JobPlanner planner = new(job, _storeClock);
             bool staysRegistered = true;
             while (staysRegistered && registration.IsHeld && !draining.IsCancellationRequested)
@@ -126,14 +127,14 @@ internal sealed class JobScheduler(
     // Reads the job's keys, and then acts once or waits. Returns false to register again, behind the other replicas.
     private async Task<bool> StepAsync(WaitEntry registration, JobPlanner planner, CancellationToken draining, CancellationToken stopping)
     {
-        CancellationToken ended = registration.Lease.EndedToken;
-        JobSnapshot snapshot = await JobSnapshot.ReadAsync(store, job.Keys, ended).ConfigureAwait(false);
+        CancellationToken leaseEnded = registration.Lease.EndedToken;
+        JobSnapshot snapshot = await JobSnapshot.ReadAsync(store, job.Keys, leaseEnded).ConfigureAwait(false);
         _startedAt = snapshot.StateRevision == 0 ? _startedAt : null;
-        if (snapshot.Problem is { } unreadable)
-            throw new InvalidDataException(unreadable);
+        if (snapshot.Problem is { } stateProblem)
+            throw new InvalidDataException(stateProblem);
         lock (_lock)
             _snapshot = snapshot;
-        (JobState? state, KeyValue[] replicas) = (snapshot.State, snapshot.Replicas);
+        (JobState? state, KeyValue[] replicas) = (snapshot.State, snapshot.ReplicaRegistrations);
         if (Array.Find(replicas, pair => pair.CreateRevision == registration.Revision) is not { } ownEntry)
             return false;
         if (_executor.TryEndBackoff(state) && replicas.Length > 1)
@@ -142,88 +143,94 @@ internal sealed class JobScheduler(
         DateTimeOffset now = clock.GetUtcNow();
         if (ownEntry != replicas[0])
         {
-            if (state is not null && (JobKeys.TimeOf(ownEntry) is not { } published || EvaluateClock(state, published) != EvaluateClock(state, now)))
+            if (state is not null
+                && (JobKeys.TimeOf(ownEntry) is not { } publishedTime || EvaluateClock(state, publishedTime) != EvaluateClock(state, now)))
             {
-                Operation publish = Operation.Put(ownEntry.Key, EncodeRegistration(now), new PutOptions { Lease = ownEntry.Lease });
-                await store.TransactAsync(Transaction.When(registration.Guard).Then(publish), ended).ConfigureAwait(false);
+                Operation putClockTime = Operation.Put(ownEntry.Key, EncodeRegistration(now), new PutOptions { Lease = ownEntry.Lease });
+                await store.TransactAsync(Transaction.When(registration.CreateRevisionGuard).Then(putClockTime), leaseEnded).ConfigureAwait(false);
                 return true;
             }
         }
         else if (_executor.BackoffTask is null
             && planner.DecideNextState(
-                state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), AgeAt(now), snapshot.TriggerDueTime) is { } next
-            && !(snapshot.IsPaused && next.Unfinished is not null))
+                state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), UptimeAt(now), snapshot.TriggerDueTime) is { } nextState
+            && !(snapshot.IsPaused && nextState.Unfinished is not null))
         {
-            next = next with { Attempt = next.Unfinished is null ? null : new JobState.AttemptInfo(registration.Revision, now, job.Timeout) };
-            if (await TryStoreStateAsync(registration, snapshot, next).ConfigureAwait(false) is not { } revision || next.Unfinished is null)
+            nextState = nextState with
+            {
+                Attempt = nextState.Unfinished is null ? null : new JobState.AttemptInfo(registration.Revision, now, job.Timeout),
+            };
+            if (await TryStoreStateAsync(registration, snapshot, nextState).ConfigureAwait(false) is not { } revision || nextState.Unfinished is null)
                 return true;
             return registration.IsHeld && !draining.IsCancellationRequested
-                && await _executor.RunAsync(next, revision, registration, UpdateSnapshot, stopping).ConfigureAwait(false);
+                && await _executor.RunAsync(nextState, revision, registration, UpdateSnapshot, stopping).ConfigureAwait(false);
         }
         _problem = null;
-        await WaitForChangeAsync(snapshot, now, planner, ended, draining).ConfigureAwait(false);
+        await WaitForChangeAsync(snapshot, now, planner, leaseEnded, draining).ConfigureAwait(false);
         return true;
     }
 
     // The time since the start, by the wall clock or the monotonic clock, whichever is less. The wall clock may be adjusted soon after the start.
-    private TimeSpan AgeAt(DateTimeOffset now) => _startedAt is var (time, timestamp)
+    private TimeSpan UptimeAt(DateTimeOffset now) => _startedAt is var (time, timestamp)
         ? TimeSpan.FromTicks(Math.Max(0, Math.Min((now - time).Ticks, clock.GetElapsedTime(timestamp).Ticks)))
         : TimeSpan.Zero;
 
     // Returns the revision of the write, or null if the job has changed since it was read.
-    private async Task<long?> TryStoreStateAsync(WaitEntry registration, JobSnapshot snapshot, JobState next)
+    private async Task<long?> TryStoreStateAsync(WaitEntry registration, JobSnapshot snapshot, JobState nextState)
     {
-        Compare isNotPausedSince = Compare.ModRevision(job.Keys.PausedKey).Less(snapshot.Revision + 1);
+        Compare notPausedCondition = Compare.ModRevision(job.Keys.PausedKey).Less(snapshot.Revision + 1);
         Transaction change = Transaction.When(
-            registration.Guard, Compare.ModRevision(job.Keys.StateKey).Equal(snapshot.StateRevision), isNotPausedSince)
-            .Then(Operation.Put(job.Keys.StateKey, next.Serialize(), null));
+            registration.CreateRevisionGuard, Compare.ModRevision(job.Keys.StateKey).Equal(snapshot.StateRevision), notPausedCondition)
+            .Then(Operation.Put(job.Keys.StateKey, nextState.Serialize(), null));
         TransactionResult result = await store.TransactAsync(change, registration.Lease.EndedToken).ConfigureAwait(false);
         if (!result.Succeeded)
             return null;
-        UpdateSnapshot(snapshot with { State = next, StateRevision = result.Revision, Revision = result.Revision });
+        UpdateSnapshot(snapshot with { State = nextState, StateRevision = result.Revision, Revision = result.Revision });
         _problem = null;
-        if (next.Cursor < snapshot.State?.Cursor)
-            JobLog.Rewound(logger, job.Name, snapshot.State.Cursor, next.Cursor);
+        if (nextState.Cursor < snapshot.State?.Cursor)
+            JobLog.Rewound(logger, job.Name, snapshot.State.Cursor, nextState.Cursor);
         return result.Revision;
     }
 
     // Reduces a clock reading to the two facts that the planner uses: which due time has passed, and whether the clock is far behind the cursor.
     private (DateTimeOffset? Due, bool IsBehind) EvaluateClock(JobState? state, DateTimeOffset clockTime) =>
-        state is null ? default : (state.FindDue(job.ScheduleOf(state), clockTime, MissedRuns.RunOnce), state.IsAheadOf(clockTime));
+        state is null ? default : (state.FindDueTime(job.ScheduleOf(state), clockTime, MissedRuns.RunOnce), state.IsAheadOf(clockTime));
 
     // Returns when the job's keys or the result of EvaluateClock have changed, or a timeout has passed.
     private async Task WaitForChangeAsync(
-        JobSnapshot snapshot, DateTimeOffset since, JobPlanner planner, CancellationToken ended, CancellationToken draining)
+        JobSnapshot snapshot, DateTimeOffset evaluatedAt, JobPlanner planner, CancellationToken leaseEnded, CancellationToken draining)
     {
         JobState? state = snapshot.State;
-        using CancellationTokenSource waitCancellation = CancellationTokenSource.CreateLinkedTokenSource(ended, draining);
-        Task changed = KeyChangeWaiter.WaitForChangeAsync(
-            store, job.Keys.All, snapshot.Revision, onlyDeletes: false, waitCancellation.Token).AsTask();
-        Task woken = Task.WhenAny(
-            changed, _executor.BackoffTask ?? changed, planner.WaitsForPeers
+        using CancellationTokenSource waitCancellation = CancellationTokenSource.CreateLinkedTokenSource(leaseEnded, draining);
+        Task changeTask = KeyChangeWaiter.WaitForChangeAsync(
+            store, job.Keys.AllKeys, snapshot.Revision, onlyDeletes: false, waitCancellation.Token).AsTask();
+        Task wakeTask = Task.WhenAny(
+            changeTask, _executor.BackoffTask ?? changeTask, planner.WaitsForPeers
                 ? Task.Delay(RetryInterval, _storeClock, CancellationToken.None)
-                : changed);
+                : changeTask);
         try
         {
             JobSchedule schedule = state is null ? job.Schedule : job.ScheduleOf(state);
-            (DateTimeOffset?, bool) evaluation = EvaluateClock(state, since);
-            while (!woken.IsCompleted)
+            (DateTimeOffset?, bool) evaluation = EvaluateClock(state, evaluatedAt);
+            while (!wakeTask.IsCompleted)
             {
                 DateTimeOffset now = clock.GetUtcNow();
-                TimeSpan delay = schedule.NextDue(now) - now is { } remaining && remaining < ClockPollInterval ? remaining : ClockPollInterval;
-                Task tick = Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)), clock, CancellationToken.None);
+                TimeSpan delay = schedule.NextDueTime(now) - now is { } timeUntilDue && timeUntilDue < ClockPollInterval
+                    ? timeUntilDue
+                    : ClockPollInterval;
+                Task delayTask = Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)), clock, CancellationToken.None);
                 // The clock is read again after the timer is set, or a fake clock that advances in between would go unnoticed.
                 if (EvaluateClock(state, clock.GetUtcNow()) != evaluation)
                     break;
-                await Task.WhenAny(woken, tick).ConfigureAwait(false);
+                await Task.WhenAny(wakeTask, delayTask).ConfigureAwait(false);
             }
         }
         finally
         {
             waitCancellation.Cancel();
-            await changed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await changeTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        if (changed.IsFaulted)
-            await changed.ConfigureAwait(false);
+        if (changeTask.IsFaulted)
+            await changeTask.ConfigureAwait(false);
     }
 }

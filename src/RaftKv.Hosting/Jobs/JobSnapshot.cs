@@ -9,13 +9,13 @@ internal sealed record JobSnapshot
     public JobSnapshot(JobKeys keys, IReadOnlyList<KeyValue> pairs, long revision)
     {
         (Keys, Revision, IsPaused, TriggerDueTime) = (keys, revision, Find(keys.PausedKey) is not null, JobKeys.TimeOf(Find(keys.TriggerKey)));
-        Replicas = [.. pairs.Where(LockKeyMatcher.Matches).OrderBy(static replica => replica.CreateRevision)];
-        if (Find(keys.StateKey) is not { } stored)
+        ReplicaRegistrations = [.. pairs.Where(LockKeyMatcher.Matches).OrderBy(static replica => replica.CreateRevision)];
+        if (Find(keys.StateKey) is not { } statePair)
             return;
-        StateRevision = stored.ModRevision;
+        StateRevision = statePair.ModRevision;
         try
         {
-            State = JobState.Deserialize(stored);
+            State = JobState.Deserialize(statePair);
         }
         catch (InvalidDataException unreadable)
         {
@@ -44,18 +44,18 @@ internal sealed record JobSnapshot
     public DateTimeOffset? TriggerDueTime { get; }
 
     /// <summary>The registrations, oldest first. The first one runs the job.</summary>
-    public KeyValue[] Replicas { get; }
+    public KeyValue[] ReplicaRegistrations { get; }
 
-    public bool Exists => StateRevision != 0 || Replicas.Length > 0 || IsPaused || TriggerDueTime is not null;
+    public bool Exists => StateRevision != 0 || ReplicaRegistrations.Length > 0 || IsPaused || TriggerDueTime is not null;
 
     /// <summary>How many replicas have release 0.3, which ignores pauses and triggers, and does not watch the state during a run.</summary>
-    public int LegacyReplicaCount => Replicas.Count(static replica => JobKeys.ReplicaNameOf(replica) is null);
+    public int LegacyReplicaCount => ReplicaRegistrations.Count(static replica => JobKeys.ReplicaNameOf(replica) is null);
 
-    public bool RunsOnLegacyReplica => Replicas is [var runner, ..] && JobKeys.ReplicaNameOf(runner) is null;
+    public bool RunsOnLegacyReplica => ReplicaRegistrations is [var runner, ..] && JobKeys.ReplicaNameOf(runner) is null;
 
     public bool IsRunning => RunsOnLegacyReplica
         ? State is { Pending: not null, RetryAt: null }
-        : Replicas is [var runner, ..] && State?.Attempt?.Registration == runner.CreateRevision;
+        : ReplicaRegistrations is [var runner, ..] && State?.Attempt?.Registration == runner.CreateRevision;
 
     /// <summary>The stored schedule, or null if this process cannot use it.</summary>
     public JobSchedule? FindSchedule() =>
@@ -63,16 +63,16 @@ internal sealed record JobSnapshot
 
     public static async Task<JobSnapshot> ReadAsync(IKeyValueStore store, JobKeys keys, CancellationToken cancellationToken)
     {
-        RangeResult found = await store.RangeAsync(keys.All, cancellationToken: cancellationToken).ConfigureAwait(false);
-        return new JobSnapshot(keys, found.Items, found.Revision);
+        RangeResult rangeResult = await store.RangeAsync(keys.AllKeys, cancellationToken: cancellationToken).ConfigureAwait(false);
+        return new JobSnapshot(keys, rangeResult.Items, rangeResult.Revision);
     }
 
     public JobStatus ToStatus(JobSchedule? schedule, DateTimeOffset now)
     {
-        DateTimeOffset? nextRun = State?.NextRetry ?? (schedule is null ? null : State?.FindNextDue(schedule));
+        DateTimeOffset? nextRun = State?.NextRetry ?? (schedule is null ? null : State?.FindNextDueTime(schedule));
         JobState.AttemptInfo? attempt = RunsOnLegacyReplica ? null : State?.Attempt;
         TimeSpan? age = attempt?.StartedAt > now ? TimeSpan.Zero : now - attempt?.StartedAt;
-        return new JobStatus(Keys.Name, Replicas.Length)
+        return new JobStatus(Keys.Name, ReplicaRegistrations.Length)
         {
             OldReplicas = LegacyReplicaCount,
             Schedule = State?.Schedule.ToString(),
@@ -82,7 +82,9 @@ internal sealed record JobSnapshot
             IsOverdue = !IsPaused && now - nextRun > JobState.ClockTolerance,
             Pending = State?.Unfinished,
             NextRun = nextRun,
-            Run = IsRunning ? new RunningJob(StateRevision, JobKeys.ReplicaNameOf(Replicas[0]), attempt?.StartedAt, age, attempt?.Timeout) : null,
+            Run = IsRunning
+                ? new RunningJob(StateRevision, JobKeys.ReplicaNameOf(ReplicaRegistrations[0]), attempt?.StartedAt, age, attempt?.Timeout)
+                : null,
             Failures = State?.Failures ?? 0,
             LastRun = State?.LastRun,
             LastFailure = State?.LastFailure,
@@ -93,7 +95,7 @@ internal sealed record JobSnapshot
     private static DateTimeOffset? ExpectedEnd(JobState state, JobState.AttemptInfo? attempt, JobSchedule? schedule)
     {
         // Release 0.3 does not store the start, so the earliest possible time replaces it.
-        DateTimeOffset start = attempt?.StartedAt ?? new[] { state.Pending, state.LastRun?.EndedAt, state.LastFailure?.EndedAt }.Max()!.Value;
-        return start + attempt?.Timeout ?? new[] { schedule?.NextDue(start), start + HungRunThreshold }.Min();
+        DateTimeOffset startTime = attempt?.StartedAt ?? new[] { state.Pending, state.LastRun?.EndedAt, state.LastFailure?.EndedAt }.Max()!.Value;
+        return startTime + attempt?.Timeout ?? new[] { schedule?.NextDueTime(startTime), startTime + HungRunThreshold }.Min();
     }
 }

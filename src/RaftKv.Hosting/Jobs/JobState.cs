@@ -53,16 +53,16 @@ internal sealed record JobState
     public RunResult? LastFailure { get; init; }
 
     /// <exception cref="InvalidDataException">The value is not a state of this version.</exception>
-    public static JobState Deserialize(KeyValue stored)
+    public static JobState Deserialize(KeyValue statePair)
     {
         try
         {
-            if (JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.Header) is { Version: > CurrentVersion and var version })
+            if (JsonSerializer.Deserialize(statePair.Value.Span, JobJson.Default.Header) is { Version: > CurrentVersion and var version })
             {
                 throw new InvalidDataException(
-                    $"The key '{stored.KeyText}' has format version {version}, which this release cannot read. Upgrade RaftKv on this replica.");
+                    $"The key '{statePair.KeyText}' has format version {version}, which this release cannot read. Upgrade RaftKv on this replica.");
             }
-            JobState? state = JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.JobState);
+            JobState? state = JsonSerializer.Deserialize(statePair.Value.Span, JobJson.Default.JobState);
             return state is null || state.Completed.Any(static range => range is null)
                 ? throw new JsonException("The job state or one of its completed ranges is null.")
                 : state;
@@ -70,7 +70,8 @@ internal sealed record JobState
         catch (JsonException invalid)
         {
             throw new InvalidDataException(
-                $"The key '{stored.KeyText}' is not the state of a job. Restore its value, or delete it to start the job from now. {invalid.Message}",
+                $"The key '{statePair.KeyText}' is not the state of a job. Restore its value, or delete it to start the job from now. "
+                    + $"{invalid.Message}",
                 invalid);
         }
     }
@@ -83,28 +84,29 @@ internal sealed record JobState
     public bool IsAheadOf(DateTimeOffset time) => Cursor - time > ClockTolerance;
 
     /// <summary>Returns the due time that should run at <paramref name="time"/>, or null if nothing is due.</summary>
-    public DateTimeOffset? FindDue(JobSchedule schedule, DateTimeOffset time, MissedRuns missed) => missed == MissedRuns.RunOnce
-        ? schedule.LastDue(EffectiveCursor(time), time)
-        : schedule.NextDue(EffectiveCursor(time)) is { } first && first <= time ? first : null;
+    public DateTimeOffset? FindDueTime(JobSchedule schedule, DateTimeOffset time, MissedRuns missedRunPolicy) => missedRunPolicy == MissedRuns.RunOnce
+        ? schedule.LastDueTime(EffectiveCursor(time), time)
+        : schedule.NextDueTime(EffectiveCursor(time)) is { } firstDueTime && firstDueTime <= time ? firstDueTime : null;
 
     /// <summary>The first due time that was neither started nor completed.</summary>
-    public DateTimeOffset? FindNextDue(JobSchedule schedule) => Completed.Aggregate(
-        schedule.NextDue(Pending ?? Cursor), (next, range) => next >= range.From && next <= range.To ? schedule.NextDue(range.To) : next);
+    public DateTimeOffset? FindNextDueTime(JobSchedule schedule) => Completed.Aggregate(
+        schedule.NextDueTime(Pending ?? Cursor), (next, range) => next >= range.From && next <= range.To ? schedule.NextDueTime(range.To) : next);
 
     public JobState WithRetry(DateTimeOffset? time) =>
         Triggered is null ? this with { RetryAt = time } : this with { Triggered = Triggered with { RetryAt = time } };
 
-    public JobState Complete(JobSchedule schedule, DateTimeOffset due, DateTimeOffset now) => this with
+    public JobState Complete(JobSchedule schedule, DateTimeOffset dueTime, DateTimeOffset now) => this with
     {
-        Cursor = Triggered is null ? due : Cursor,
+        Cursor = Triggered is null ? dueTime : Cursor,
         Completed = Triggered is null
-            ? CompletedRangesWith(new TimeRange(schedule.NextDue(EffectiveCursor(due)) == due ? EffectiveCursor(due) : due, due))
+            ? CompletedRangesWith(
+                new TimeRange(schedule.NextDueTime(EffectiveCursor(dueTime)) == dueTime ? EffectiveCursor(dueTime) : dueTime, dueTime))
             : Completed,
         Pending = null,
         Triggered = null,
         Attempt = null,
         Failures = 0,
-        LastRun = new RunResult(due, now),
+        LastRun = new RunResult(dueTime, now),
     };
 
     /// <summary>Moves the cursor back. The old position is kept, so that returning to it does not look like downtime.</summary>
@@ -114,17 +116,20 @@ internal sealed record JobState
     private DateTimeOffset EffectiveCursor(DateTimeOffset time) =>
         Completed.Where(range => range.From <= time).Select(static range => range.To).Append(Cursor).Max();
 
-    private List<TimeRange> CompletedRangesWith(TimeRange added)
+    private List<TimeRange> CompletedRangesWith(TimeRange addedRange)
     {
-        List<TimeRange> ranges = [.. Completed.Append(added).OrderBy(static range => range.From)];
+        List<TimeRange> ranges = [.. Completed.Append(addedRange).OrderBy(static range => range.From)];
         // Merges ranges to bound their number. Merging across a gap can skip due times, but never repeats one. The shortest gap skips the fewest.
         while (ranges.Count > 1)
         {
-            int at = Enumerable.Range(1, ranges.Count - 1).MinBy(index => ranges[index].From - ranges[index - 1].To);
-            if (ranges[at].From > ranges[at - 1].To && ranges.Count <= CompletedRangesMax)
+            int smallestGapIndex = Enumerable.Range(1, ranges.Count - 1).MinBy(index => ranges[index].From - ranges[index - 1].To);
+            if (ranges[smallestGapIndex].From > ranges[smallestGapIndex - 1].To && ranges.Count <= CompletedRangesMax)
                 break;
-            ranges[at - 1] = ranges[at - 1] with { To = ranges[at].To > ranges[at - 1].To ? ranges[at].To : ranges[at - 1].To };
-            ranges.RemoveAt(at);
+            ranges[smallestGapIndex - 1] = ranges[smallestGapIndex - 1] with
+            {
+                To = ranges[smallestGapIndex].To > ranges[smallestGapIndex - 1].To ? ranges[smallestGapIndex].To : ranges[smallestGapIndex - 1].To,
+            };
+            ranges.RemoveAt(smallestGapIndex);
         }
         return ranges;
     }

@@ -16,22 +16,22 @@ internal sealed class ZonedCronSchedule(CronExpression expression, TimeZoneInfo 
     private const long SecondsPerDay = 24 * 60 * 60;
 
     /// <summary>The first due time strictly after a time, or null if there is none.</summary>
-    public DateTimeOffset? NextDue(DateTimeOffset after)
+    public DateTimeOffset? NextDueTime(DateTimeOffset after)
     {
-        long time = after.ToUnixTimeSeconds();
-        long wallCursor = time + OffsetAt(time);
-        if (!repeatsAmbiguousTimes && FindOffsetChange(time - SecondsPerDay, time) is { } recentChange)
+        long unixSeconds = after.ToUnixTimeSeconds();
+        long wallCursor = unixSeconds + OffsetAt(unixSeconds);
+        if (!repeatsAmbiguousTimes && FindOffsetChange(unixSeconds - SecondsPerDay, unixSeconds) is { } recentChange)
             wallCursor = Math.Max(wallCursor, recentChange - 1 + OffsetAt(recentChange - 1));
         while (expression.GetNextOccurrence(DateTimeOffset.FromUnixTimeSeconds(wallCursor), TimeZoneInfo.Utc)?.ToUnixTimeSeconds() is { } wallTime)
         {
-            long due = wallTime - OffsetAt(time);
-            if (FindOffsetChange(time, due) is not { } change)
-                return InZone(due);
+            long dueSeconds = wallTime - OffsetAt(unixSeconds);
+            if (FindOffsetChange(unixSeconds, dueSeconds) is not { } change)
+                return InZone(dueSeconds);
             long wallAfterChange = change + OffsetAt(change);
             // A time that the clock skips is due at the change.
             if (wallTime < wallAfterChange)
                 return InZone(change);
-            (time, wallCursor) = (change, repeatsAmbiguousTimes ? wallAfterChange - 1 : wallCursor);
+            (unixSeconds, wallCursor) = (change, repeatsAmbiguousTimes ? wallAfterChange - 1 : wallCursor);
         }
         return null;
     }
@@ -55,7 +55,7 @@ internal sealed class ZonedCronSchedule(CronExpression expression, TimeZoneInfo 
         return null;
     }
 
-    private long OffsetAt(long time) => (long)InZone(time).Offset.TotalSeconds;
+    private long OffsetAt(long unixSeconds) => (long)InZone(unixSeconds).Offset.TotalSeconds;
 
-    private DateTimeOffset InZone(long time) => TimeZoneInfo.ConvertTime(DateTimeOffset.FromUnixTimeSeconds(time), zone);
+    private DateTimeOffset InZone(long unixSeconds) => TimeZoneInfo.ConvertTime(DateTimeOffset.FromUnixTimeSeconds(unixSeconds), zone);
 }

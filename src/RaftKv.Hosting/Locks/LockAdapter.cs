@@ -21,7 +21,7 @@ internal class LockAdapter(string name, Func<TimeSpan, CancellationToken, ValueT
     {
         if (timeout != Timeout.InfiniteTimeSpan)
             ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
-        return await acquire(timeout, cancellationToken).InPlace() is { } hold ? new LockAdapterHandle(hold) : null;
+        return await acquire(timeout, cancellationToken).InPlace() is { } acquiredLock ? new LockAdapterHandle(acquiredLock) : null;
     }
 
     public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(

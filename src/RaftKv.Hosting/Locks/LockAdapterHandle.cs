@@ -7,19 +7,19 @@ namespace RaftKv.Hosting.Locks;
 internal sealed class LockAdapterHandle : IDistributedSynchronizationHandle
 {
     private readonly Hold _acquiredLock;
-    private readonly CancellationTokenSource _lost = new();
+    private readonly CancellationTokenSource _lostSource = new();
     private readonly CancellationTokenRegistration _lostRegistration;
 
     public LockAdapterHandle(Hold hold)
     {
         _acquiredLock = hold;
-        _lostRegistration = hold.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lost);
+        _lostRegistration = hold.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lostSource);
     }
 
     // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it canceled.
     ~LockAdapterHandle() => ThreadPool.UnsafeQueueUserWorkItem(static hold => _ = hold.DisposeAsync().AsTask(), _acquiredLock, preferLocal: false);
 
-    public CancellationToken HandleLostToken => _lost.Token;
+    public CancellationToken HandleLostToken => _lostSource.Token;
 
     public void Dispose()
     {

@@ -21,7 +21,7 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
 
     public IReadOnlyCollection<XElement> GetAllElements()
     {
-        (XElement[] elements, long revision) = Read();
+        (XElement[] elements, long revision) = ReadElements();
         _lastReadWithoutKey = Array.Exists(elements, IsActiveKey) ? null : new ReadStamp(revision, time.GetTimestamp());
         return elements;
     }
@@ -31,21 +31,21 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
         ArgumentNullException.ThrowIfNull(element);
         string key = prefix + (string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName);
         string value = element.ToString(SaveOptions.DisableFormatting);
-        if (Interlocked.Exchange(ref _lastReadWithoutKey, null) is { } read && time.GetElapsedTime(read.Timestamp) < AutoCreationWindow
+        if (Interlocked.Exchange(ref _lastReadWithoutKey, null) is { } lastRead && time.GetElapsedTime(lastRead.Timestamp) < AutoCreationWindow
             && IsActiveKey(element))
         {
-            Transaction putIfUnchanged = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(read.Revision + 1))
+            Transaction putIfUnchanged = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(lastRead.Revision + 1))
                 .Then(Operation.Put(key, value));
-            if (store.TransactAsync(putIfUnchanged).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(Read().Elements, IsActiveKey))
+            if (store.TransactAsync(putIfUnchanged).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(ReadElements().Elements, IsActiveKey))
                 return;
         }
         store.PutAsync(key, value).AsTask().GetAwaiter().GetResult();
     }
 
-    private (XElement[] Elements, long Revision) Read()
+    private (XElement[] Elements, long Revision) ReadElements()
     {
-        RangeResult found = store.RangeAsync(KeyRange.Prefix(prefix)).AsTask().GetAwaiter().GetResult();
-        return ([.. found.Items.Select(pair => XElement.Parse(pair.ValueText))], found.Revision);
+        RangeResult rangeResult = store.RangeAsync(KeyRange.Prefix(prefix)).AsTask().GetAwaiter().GetResult();
+        return ([.. rangeResult.Items.Select(pair => XElement.Parse(pair.ValueText))], rangeResult.Revision);
     }
 
     private bool IsActiveKey(XElement element) => element.Name == "key"

@@ -5,32 +5,33 @@ using RaftKv.Coordination;
 namespace RaftKv.Hosting.Queues;
 
 /// <summary>Runs the handlers of one queue on this replica, enforces their timeout, and knows which of them are overdue.</summary>
-internal sealed class QueueHandlerSupervisor(string queue, TimeSpan? timeout, TimeProvider clock, ILogger logger)
+internal sealed class QueueHandlerSupervisor(string queueName, TimeSpan? timeout, TimeProvider clock, ILogger logger)
 {
     /// <summary>How long a canceled handler may take to return. After that, it no longer counts toward the concurrency limit.</summary>
     public static readonly TimeSpan CancellationGrace = TimeSpan.FromSeconds(5);
 
-    private readonly ConcurrentDictionary<QueueItem, long> _startedAt = new();
+    private readonly ConcurrentDictionary<QueueItem, long> _startTimestampByItem = new();
 
     /// <summary>The attempts that have run for too long, oldest first.</summary>
-    public (string Id, TimeSpan Age)[] OverdueAttempts => [.. _startedAt.Select(attempt => (attempt.Key.Id, Age: clock.GetElapsedTime(attempt.Value)))
+    public (string Id, TimeSpan Age)[] OverdueAttempts =>
+        [.. _startTimestampByItem.Select(attempt => (attempt.Key.Id, Age: clock.GetElapsedTime(attempt.Value)))
         .Where(attempt => attempt.Age > (timeout ?? QueueHandlerPolicy.OverdueAfter)).OrderByDescending(static attempt => attempt.Age)];
 
     /// <exception cref="TimeoutException">The timeout has passed, or the handler has ignored its cancellation.</exception>
-    public async Task RunAsync(QueueItem item, Func<CancellationToken, Task> handle)
+    public async Task RunAsync(QueueItem item, Func<CancellationToken, Task> handler)
     {
         using CancellationTokenSource? timeoutSource = timeout is { } limit ? new(limit, clock) : null;
-        using CancellationTokenSource? linked = timeoutSource is null ? null : CancellationTokenSource.CreateLinkedTokenSource(item.Lost);
-        _startedAt[item] = clock.GetTimestamp();
+        using CancellationTokenSource? linkedSource = timeoutSource is null ? null : CancellationTokenSource.CreateLinkedTokenSource(item.Lost);
+        _startTimestampByItem[item] = clock.GetTimestamp();
         try
         {
             // With a timeout, the handler starts on another thread, so that the timeout also applies if the handler blocks.
-            Task handlerTask = linked?.Token is { } token ? Task.Run(() => handle(token), CancellationToken.None) : handle(item.Lost);
+            Task handlerTask = linkedSource?.Token is { } token ? Task.Run(() => handler(token), CancellationToken.None) : handler(item.Lost);
             if (!handlerTask.IsCompleted)
-                await WaitForHandlerAsync(item, handlerTask, linked, timeoutSource?.Token ?? default).ConfigureAwait(false);
+                await WaitForHandlerAsync(item, handlerTask, linkedSource, timeoutSource?.Token ?? default).ConfigureAwait(false);
             await handlerTask.ConfigureAwait(false);
             // A handler that returns because its token was canceled may have done only part of its work.
-            linked?.Token.ThrowIfCancellationRequested();
+            linkedSource?.Token.ThrowIfCancellationRequested();
         }
         catch (OperationCanceledException canceled) when (timeoutSource?.IsCancellationRequested == true)
         {
@@ -38,7 +39,7 @@ internal sealed class QueueHandlerSupervisor(string queue, TimeSpan? timeout, Ti
         }
         finally
         {
-            _startedAt.TryRemove(item, out _);
+            _startTimestampByItem.TryRemove(item, out _);
         }
     }
 
@@ -56,7 +57,7 @@ internal sealed class QueueHandlerSupervisor(string queue, TimeSpan? timeout, Ti
         await handlerTask.WaitAsync(CancellationGrace, clock, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (handlerTask.IsCompleted)
             return;
-        QueueLog.Detached(logger, item.Id, queue);
+        QueueLog.Detached(logger, item.Id, queueName);
         timeoutToken.ThrowIfCancellationRequested();
         throw new TimeoutException($"The handler did not return within {CancellationGrace} after its token was canceled.");
     }

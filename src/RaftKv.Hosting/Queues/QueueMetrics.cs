@@ -54,13 +54,13 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
     private async Task RegisterNameAsync(CancellationToken cancellationToken)
     {
         string key = QueueKeys.QueueListPrefix + name;
-        Transaction add = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));
-        await store.TryCommitAsync(add, cancellationToken).ConfigureAwait(false);
+        Transaction putIfAbsent = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));
+        await store.TryCommitAsync(putIfAbsent, cancellationToken).ConfigureAwait(false);
     }
 
     // While the status cannot be read, nothing is reported, because an old value would look healthy.
-    private IEnumerable<Measurement<double>> Observe(Func<QueueStatus, double?> read) =>
-        Status is { } status && read(status) is { } value
+    private IEnumerable<Measurement<double>> Observe(Func<QueueStatus, double?> getValue) =>
+        Status is { } status && getValue(status) is { } value
             ? [new Measurement<double>(value, new("raftkv.queue", name), new("raftkv.store", storeKey ?? ""))]
             : [];
 }

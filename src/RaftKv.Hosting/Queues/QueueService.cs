@@ -5,29 +5,29 @@ using RaftKv.Hosting.Running;
 namespace RaftKv.Hosting.Queues;
 
 /// <summary>Runs a queue's worker while the application runs, and drains it at shutdown.</summary>
-/// <param name="queue">The queue's name.</param>
+/// <param name="queueName">The queue's name.</param>
 /// <param name="gate">Decides whether the worker starts.</param>
 /// <param name="runWorker">
 /// The worker. After its first token is canceled, it takes no new items. The second token abandons the items in progress.
 /// </param>
 [SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and a host may be stopped after its disposal.")]
-internal sealed class QueueService(string queue, BackgroundWorkGate gate, Func<CancellationToken, CancellationToken, Task> runWorker)
+internal sealed class QueueService(string queueName, BackgroundWorkGate gate, Func<CancellationToken, CancellationToken, Task> runWorker)
     : BackgroundService
 {
-    private readonly CancellationTokenSource _aborting = new();
+    private readonly CancellationTokenSource _abortSource = new();
 
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         // This returns when the worker has drained, or when the shutdown timeout has passed.
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        await _aborting.CancelAsync().ConfigureAwait(false);
+        await _abortSource.CancelAsync().ConfigureAwait(false);
         await LeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.Stopping);
-        if (gate.Allows($"The handler of the queue {queue}"))
-            await runWorker(stopping.Token, _aborting.Token).ConfigureAwait(false);
+        using CancellationTokenSource stoppingSource = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.Stopping);
+        if (gate.Allows($"The handler of the queue {queueName}"))
+            await runWorker(stoppingSource.Token, _abortSource.Token).ConfigureAwait(false);
     }
 }

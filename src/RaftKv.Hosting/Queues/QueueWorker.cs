@@ -34,32 +34,32 @@ internal sealed class QueueWorker<T>(
         QueueConsumer consumer = store.Queues.CreateConsumer(name, new QueueHandlerPolicy(StoreEnvironment.TimeProviderOf(store))
         {
             Options = _takeOptions,
-            Replica = ReplicaName,
+            ReplicaName = ReplicaName,
             Timeout = options.Timeout,
             OnDeadLettered = (id, record) => QueueLog.Exhausted(logger, id, name, record.Count, record.Reason),
         });
-        using CancellationTokenRegistration stop = stopping.Register(consumer.Dispatcher.Stop);
-        Task dispatching = consumer.Dispatcher.RunAsync();
+        using CancellationTokenRegistration stopRegistration = stopping.Register(consumer.Dispatcher.Stop);
+        Task dispatchTask = consumer.Dispatcher.RunAsync();
         await Task.WhenAll(Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stopping, aborting))).ConfigureAwait(false);
         // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
-        await Task.WhenAny(dispatching, DelayRetryAsync()).ConfigureAwait(false);
+        await Task.WhenAny(dispatchTask, DelayRetryAsync()).ConfigureAwait(false);
     }
 
     private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stopping, CancellationToken aborting)
     {
-        Task<QueueItem?>? nextTake = null;
-        Action takeNext = () => nextTake ??= TakeAsync(consumer, stopping);
-        while (nextTake is not null || !stopping.IsCancellationRequested)
+        Task<QueueItem?>? nextItemTask = null;
+        Action takeNext = () => nextItemTask ??= TakeAsync(consumer, stopping);
+        while (nextItemTask is not null || !stopping.IsCancellationRequested)
         {
             try
             {
                 takeNext();
-                if (await Interlocked.Exchange(ref nextTake, null)!.ConfigureAwait(false) is not { } item)
+                if (await Interlocked.Exchange(ref nextItemTask, null)!.ConfigureAwait(false) is not { } item)
                     return;
                 Volatile.Write(ref _lastLoggedError, null);
                 await ProcessAsync(consumer, item, takeNext, stopping, aborting).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (stopping.IsCancellationRequested && nextTake is null)
+            catch (OperationCanceledException) when (stopping.IsCancellationRequested && nextItemTask is null)
             {
                 return;
             }
@@ -84,20 +84,20 @@ internal sealed class QueueWorker<T>(
     private async Task ProcessAsync(QueueConsumer consumer, QueueItem item, Action takeNext, CancellationToken stopping, CancellationToken aborting)
     {
         // The release does not wait for the handler, so another replica gets the item even if the handler ignores its token.
-        Task released = Task.CompletedTask;
-        CancellationTokenRegistration abort = aborting.Register(() => released = ReleaseAtShutdownAsync(item));
+        Task releaseTask = Task.CompletedTask;
+        CancellationTokenRegistration abortRegistration = aborting.Register(() => releaseTask = ReleaseAtShutdownAsync(item));
         try
         {
             if (stopping.IsCancellationRequested || !item.IsHeld)
                 await item.ReturnAsync().ConfigureAwait(false);
             else if (item.FollowsUnfinishedAttempt)
                 await BackOffAsync(item).ConfigureAwait(false);
-            else if (Deserialize(item, out T value) is not { } unreadable)
+            else if (Deserialize(item, out T value) is not { } deserializeError)
                 await RunAttemptAsync(item, value, takeNext).ConfigureAwait(false);
             else if (await consumer.TryReturnUnreadableAsync(item).ConfigureAwait(false))
-                QueueLog.Unreadable(logger, item.Id, name, unreadable.Message);
+                QueueLog.Unreadable(logger, item.Id, name, deserializeError.Message);
             else
-                await AbandonAsync(item, unreadable).ConfigureAwait(false);
+                await AbandonAsync(item, deserializeError).ConfigureAwait(false);
         }
         catch (Exception failure) when (!item.IsHeld)
         {
@@ -105,8 +105,8 @@ internal sealed class QueueWorker<T>(
         }
         finally
         {
-            await abort.DisposeAsync().ConfigureAwait(false);
-            await released.ConfigureAwait(false);
+            await abortRegistration.DisposeAsync().ConfigureAwait(false);
+            await releaseTask.ConfigureAwait(false);
             await item.DisposeAsync().ConfigureAwait(false);
         }
     }
@@ -154,10 +154,10 @@ internal sealed class QueueWorker<T>(
         using Activity? span = QueueTracing.StartProcessSpan(name, item);
         try
         {
-            Task completing = CompleteAsync(item, await HandleAsync(item, value).ConfigureAwait(false));
+            Task completeTask = CompleteAsync(item, await HandleAsync(item, value).ConfigureAwait(false));
             // The next claim is sent together with the completion, so that they share a round trip and a flush.
             takeNext();
-            await completing.ConfigureAwait(false);
+            await completeTask.ConfigureAwait(false);
         }
         catch (Exception failure)
         {

@@ -28,51 +28,52 @@ internal sealed class CrossVersionElection(IKeyValueStore store, string name, Re
 
     private async IAsyncEnumerable<Leadership> LeadAcrossVersionsAsync([EnumeratorCancellation] CancellationToken stopping)
     {
-        await foreach (Leadership unversioned in store.Elections.LeadAsync(_unversionedName, value, options, stopping).ConfigureAwait(false))
+        await foreach (Leadership unversionedLeadership in store.Elections.LeadAsync(
+            _unversionedName, value, options, stopping).ConfigureAwait(false))
         {
             RangeResult contenders = await store.RangeAsync(VersionedKeys, cancellationToken: CancellationToken.None).ConfigureAwait(false);
-            string[] names = [.. contenders.Items.Select(ElectionOf).OfType<string>().Prepend(name).Distinct()];
-            using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(unversioned.Lost);
-            Task watching = CancelOnNewElectionAsync(names, contenders.Revision, cancellation);
+            string[] electionNames = [.. contenders.Items.Select(ElectionOf).OfType<string>().Prepend(name).Distinct()];
+            using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(unversionedLeadership.Lost);
+            Task watchTask = CancelOnNewElectionAsync(electionNames, contenders.Revision, cancellation);
             try
             {
-                await foreach (Leadership leadership in WinAllAsync(names, cancellation.Token).ConfigureAwait(false))
+                await foreach (Leadership leadership in WinAllElectionsAsync(electionNames, cancellation.Token).ConfigureAwait(false))
                     yield return leadership;
             }
             finally
             {
                 await cancellation.CancelAsync().ConfigureAwait(false);
-                await watching.ConfigureAwait(false);
+                await watchTask.ConfigureAwait(false);
             }
         }
     }
 
     // Wins the elections in order, and yields at most one leadership. Losing an election cancels the later ones, so the last leadership ends if any
     // is lost. The last one also has the highest fencing token.
-    private async IAsyncEnumerable<Leadership> WinAllAsync(string[] names, [EnumeratorCancellation] CancellationToken cancellation)
+    private async IAsyncEnumerable<Leadership> WinAllElectionsAsync(string[] electionNames, [EnumeratorCancellation] CancellationToken cancellation)
     {
-        await foreach (Leadership leadership in store.Elections.LeadAsync(names[0], value, options, cancellation).ConfigureAwait(false))
+        await foreach (Leadership leadership in store.Elections.LeadAsync(electionNames[0], value, options, cancellation).ConfigureAwait(false))
         {
-            if (names.Length == 1)
+            if (electionNames.Length == 1)
             {
                 yield return leadership;
                 yield break;
             }
 
-            await foreach (Leadership last in WinAllAsync(names[1..], leadership.Lost).ConfigureAwait(false))
-                yield return last;
+            await foreach (Leadership lastLeadership in WinAllElectionsAsync(electionNames[1..], leadership.Lost).ConfigureAwait(false))
+                yield return lastLeadership;
             yield break;
         }
     }
 
-    private async Task CancelOnNewElectionAsync(string[] names, long revision, CancellationTokenSource cancellation)
+    private async Task CancelOnNewElectionAsync(string[] electionNames, long revision, CancellationTokenSource cancellation)
     {
         try
         {
-            WatchOptions watch = new() { FromRevision = revision + 1, ExcludeDeletes = true };
-            await foreach (WatchBatch batch in store.WatchAsync(VersionedKeys, watch, cancellation.Token).ConfigureAwait(false))
+            WatchOptions watchOptions = new() { FromRevision = revision + 1, ExcludeDeletes = true };
+            await foreach (WatchBatch batch in store.WatchAsync(VersionedKeys, watchOptions, cancellation.Token).ConfigureAwait(false))
             {
-                if (batch.Events.Any(change => ElectionOf(change.Current!) is { } election && !names.Contains(election)))
+                if (batch.Events.Any(change => ElectionOf(change.Current!) is { } election && !electionNames.Contains(election)))
                     return;
             }
         }
@@ -88,8 +89,8 @@ internal sealed class CrossVersionElection(IKeyValueStore store, string name, Re
 
     // Returns the contender's election if it is a versioned variant of this one, or null. A contender's key is the election's name, a slash and a
     // lease ID.
-    private string? ElectionOf(KeyValue contender) => contender.Lease != 0 && contender.KeyText.LastIndexOf('/') is > 0 and var slash
-        && contender.KeyText[..slash] is var election && election != _unversionedName && WithoutVersions(election) == _unversionedName
+    private string? ElectionOf(KeyValue contender) => contender.Lease != 0 && contender.KeyText.LastIndexOf('/') is > 0 and var slashIndex
+        && contender.KeyText[..slashIndex] is var election && election != _unversionedName && WithoutVersions(election) == _unversionedName
             ? election
             : null;
 }

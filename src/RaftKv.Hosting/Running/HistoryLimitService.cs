@@ -15,8 +15,8 @@ internal sealed class HistoryLimitService(KeyValueStore? store) : BackgroundServ
     /// <summary>
     /// Adds the service for a store. It is safe for several integrations to call this, because each instance writes the same record.
     /// </summary>
-    public static void Add(IServiceCollection services, Func<IServiceProvider, string?> storeKey) =>
-        services.AddSingleton<IHostedService>(provider => new HistoryLimitService(provider.GetKeyedService<KeyValueStore>(storeKey(provider))));
+    public static void Add(IServiceCollection services, Func<IServiceProvider, string?> getStoreKey) =>
+        services.AddSingleton<IHostedService>(provider => new HistoryLimitService(provider.GetKeyedService<KeyValueStore>(getStoreKey(provider))));
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {

@@ -9,7 +9,7 @@ internal static class LeaseReleaseWaiter
 
     public static async Task WaitAsync(BackgroundService service)
     {
-        if (service.ExecuteTask is { IsCompleted: false } running)
-            await running.WaitAsync(GracePeriod, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (service.ExecuteTask is { IsCompleted: false } executeTask)
+            await executeTask.WaitAsync(GracePeriod, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

@@ -73,8 +73,8 @@ internal sealed class StoreLifetimeService(
                 throw;
             // Let startup finish first, because a canceled startup throws from Main. The wait is bounded, because startup may itself be waiting for
             // the store.
-            using (CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
-                await Task.Delay(StartupWaitMax, TimeProvider.System, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            using (CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
+                await Task.Delay(StartupWaitMax, TimeProvider.System, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (failure is not RaftKvException || !_openTask!.IsFaulted)
                 throw;
             // Stop without throwing. The reason is already logged, and the host would log it twice more with a stack trace.

@@ -8,7 +8,7 @@ namespace RaftKv.Hosting.Settings;
 
 /// <summary>Loads the keys under a prefix into the configuration, and keeps them up to date.</summary>
 internal sealed class LiveSettingsWatcher(
-    IKeyValueStore store, string prefix, ValidatingSettingsPublisher filter, SettingsCatchUpTracker progress, ILogger logger,
+    IKeyValueStore store, string prefix, ValidatingSettingsPublisher publisher, SettingsCatchUpTracker catchUpTracker, ILogger logger,
     CancellationToken appStarted)
     : BackgroundService
 {
@@ -22,7 +22,7 @@ internal sealed class LiveSettingsWatcher(
 
     // The invalid values that were already handled. This keeps each from being logged and looked up in the history again whenever another key
     // changes.
-    private HashSet<(string Name, long Revision)> _reportedInvalid = [];
+    private HashSet<(string Name, long Revision)> _reportedInvalidSettings = [];
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -32,7 +32,7 @@ internal sealed class LiveSettingsWatcher(
         }
         finally
         {
-            progress.MarkStopped();
+            catchUpTracker.MarkStopped();
         }
     }
 
@@ -41,8 +41,8 @@ internal sealed class LiveSettingsWatcher(
         TraceSuppressor.Suppress();
         // Wait until startup has finished. Otherwise a bad value that is read at startup, such as the web server's addresses, would fail every start,
         // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
-        using (CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(appStarted, stoppingToken))
-            await Task.Delay(StartupWaitMax, TimeProvider.System, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using (CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(appStarted, stoppingToken))
+            await Task.Delay(StartupWaitMax, TimeProvider.System, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (true)
         {
             try
@@ -72,13 +72,13 @@ internal sealed class LiveSettingsWatcher(
     // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.
     private async Task LoadAndWatchAsync(CancellationToken stoppingToken)
     {
-        RangeResult found = await store.RangeAsync(_keys, new RangeOptions { Serializable = true }, stoppingToken).ConfigureAwait(false);
+        RangeResult rangeResult = await store.RangeAsync(_keys, new RangeOptions { Serializable = true }, stoppingToken).ConfigureAwait(false);
         Dictionary<string, KeyValue> pairs = [];
-        foreach (KeyValue pair in found.Items)
+        foreach (KeyValue pair in rangeResult.Items)
             pairs[IdOf(pair.Key)] = pair;
-        await PublishAsync(pairs, found.Revision, stoppingToken).ConfigureAwait(false);
+        await PublishAsync(pairs, rangeResult.Revision, stoppingToken).ConfigureAwait(false);
 
-        WatchOptions watchOptions = new() { FromRevision = found.Revision + 1 };
+        WatchOptions watchOptions = new() { FromRevision = rangeResult.Revision + 1 };
         await foreach (WatchBatch batch in store.WatchAsync(_keys, watchOptions, stoppingToken).ConfigureAwait(false))
         {
             foreach (WatchEvent change in batch.Events)
@@ -95,55 +95,56 @@ internal sealed class LiveSettingsWatcher(
     private async Task PublishAsync(Dictionary<string, KeyValue> pairs, long revision, CancellationToken stoppingToken)
     {
         Dictionary<string, KeyValue> settings = ByName(pairs);
-        Dictionary<string, Exception> refused = filter.PublishValid(ValuesOf(settings));
-        if (FindUnreported(settings, refused) is { Count: > 0 } invalid)
+        Dictionary<string, Exception> errorsByName = publisher.PublishValid(ValuesOf(settings));
+        if (FindUnreportedInvalidPairs(settings, errorsByName) is { Count: > 0 } invalidPairs)
         {
-            await FallBackAsync(new Dictionary<string, KeyValue>(pairs), invalid, stoppingToken).ConfigureAwait(false);
+            await FallBackToOlderVersionsAsync(new Dictionary<string, KeyValue>(pairs), invalidPairs, stoppingToken).ConfigureAwait(false);
             // Try again: a value may have been rejected only because it depends on a value that the fallback has now supplied.
-            refused = filter.PublishValid(ValuesOf(settings));
+            errorsByName = publisher.PublishValid(ValuesOf(settings));
         }
-        HashSet<(string, long)> reported = [];
-        foreach ((string name, Exception reason) in refused)
+        HashSet<(string, long)> reportedSettings = [];
+        foreach ((string name, Exception reason) in errorsByName)
         {
             // The pair is null if the rejected change is a deletion.
             KeyValue? pair = settings.GetValueOrDefault(name);
-            reported.Add((name, pair?.ModRevision ?? 0));
-            if (!_reportedInvalid.Contains((name, pair?.ModRevision ?? 0)))
+            reportedSettings.Add((name, pair?.ModRevision ?? 0));
+            if (!_reportedInvalidSettings.Contains((name, pair?.ModRevision ?? 0)))
                 HostingLog.SettingRefused(logger, pair?.KeyText ?? prefix + name.Replace(':', '/'), pair?.ModRevision ?? revision, reason.Message);
         }
-        _reportedInvalid = reported;
-        progress.Advance(revision, pairs.Count);
+        _reportedInvalidSettings = reportedSettings;
+        catchUpTracker.RecordPublished(revision, pairs.Count);
     }
 
-    private List<KeyValue> FindUnreported(Dictionary<string, KeyValue> settings, Dictionary<string, Exception> refused) =>
+    private List<KeyValue> FindUnreportedInvalidPairs(Dictionary<string, KeyValue> settings, Dictionary<string, Exception> errorsByName) =>
     [
-        .. refused.Keys.Where(name => settings.TryGetValue(name, out KeyValue? pair) && !_reportedInvalid.Contains((name, pair.ModRevision)))
+        .. errorsByName.Keys.Where(
+            name => settings.TryGetValue(name, out KeyValue? pair) && !_reportedInvalidSettings.Contains((name, pair.ModRevision)))
             .Select(name => settings[name]),
     ];
 
     // Searches the history for the last valid value. This process may never have seen it: it may predate the start, or have arrived in the same batch
     // as the invalid one.
-    private async Task FallBackAsync(Dictionary<string, KeyValue> pairs, List<KeyValue> invalid, CancellationToken stoppingToken)
+    private async Task FallBackToOlderVersionsAsync(Dictionary<string, KeyValue> pairs, List<KeyValue> invalidPairs, CancellationToken stoppingToken)
     {
         for (int depth = 0; depth < FallbackVersionsMax; depth++)
         {
             bool hasFallback = false;
-            foreach (KeyValue pair in invalid)
+            foreach (KeyValue pair in invalidPairs)
             {
-                KeyValue? older = await ReadPreviousVersionAsync(pair, stoppingToken).ConfigureAwait(false);
-                if (older is not null && !_reportedInvalid.Contains((NameOf(older), older.ModRevision)))
-                    (pairs[IdOf(pair.Key)], hasFallback) = (older, true);
+                KeyValue? previousVersion = await ReadPreviousVersionAsync(pair, stoppingToken).ConfigureAwait(false);
+                if (previousVersion is not null && !_reportedInvalidSettings.Contains((NameOf(previousVersion), previousVersion.ModRevision)))
+                    (pairs[IdOf(pair.Key)], hasFallback) = (previousVersion, true);
             }
             // Remove keys that have no earlier version only as a last resort, because another key's older value may make them valid.
             if (!hasFallback)
             {
-                foreach (KeyValue first in invalid.Where(static pair => pair.Version == 1))
-                    hasFallback |= pairs.Remove(IdOf(first.Key));
+                foreach (KeyValue firstVersion in invalidPairs.Where(static pair => pair.Version == 1))
+                    hasFallback |= pairs.Remove(IdOf(firstVersion.Key));
             }
             if (!hasFallback)
                 return;
             Dictionary<string, KeyValue> settings = ByName(pairs);
-            invalid = FindUnreported(settings, filter.PublishValid(ValuesOf(settings), isFallback: true));
+            invalidPairs = FindUnreportedInvalidPairs(settings, publisher.PublishValid(ValuesOf(settings), isFallback: true));
         }
     }
 

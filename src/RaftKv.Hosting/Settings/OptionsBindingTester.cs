@@ -7,11 +7,11 @@ namespace RaftKv.Hosting.Settings;
 /// <summary>
 /// Tests the configuration by creating and discarding all options that the application binds to it, including those not yet requested.
 /// </summary>
-internal sealed class OptionsBindingTester(IServiceCollection registered, IServiceProvider services)
+internal sealed class OptionsBindingTester(IServiceCollection registrations, IServiceProvider services)
 {
     private readonly Type[] _changeTokenSourceTypes =
     [
-        .. registered.Where(static service => !service.IsKeyedService).Select(static service => service.ServiceType)
+        .. registrations.Where(static service => !service.IsKeyedService).Select(static service => service.ServiceType)
             .Where(static type => type.IsConstructedGenericType && type.GetGenericTypeDefinition() == typeof(IOptionsChangeTokenSource<>)).Distinct(),
     ];
 
@@ -23,20 +23,21 @@ internal sealed class OptionsBindingTester(IServiceCollection registered, IServi
         Dictionary<(Type, string?), Exception> failures = [];
         // A new scope creates fresh snapshots, and does not affect the options that the application uses.
         using IServiceScope scope = services.CreateScope();
-        foreach (Type source in _changeTokenSourceTypes)
+        foreach (Type sourceType in _changeTokenSourceTypes)
         {
             // Native AOT may be unable to instantiate this type. That fails with any settings, so the failure is never attributed to a setting.
-            RecordIfThrows(source, null, () =>
+            RecordIfThrows(sourceType, null, () =>
             {
-                Type type = typeof(IOptionsSnapshot<>).MakeGenericType(source.GenericTypeArguments);
+                Type type = typeof(IOptionsSnapshot<>).MakeGenericType(sourceType.GenericTypeArguments);
                 IOptionsSnapshot<object> snapshot = (IOptionsSnapshot<object>)scope.ServiceProvider.GetRequiredService(type);
-                foreach (IOptionsChangeTokenSource<object> bound in services.GetServices(source).OfType<IOptionsChangeTokenSource<object>>())
-                    RecordIfThrows(source, bound.Name, () => snapshot.Get(bound.Name));
+                foreach (IOptionsChangeTokenSource<object> tokenSource in services.GetServices(sourceType)
+                    .OfType<IOptionsChangeTokenSource<object>>())
+                    RecordIfThrows(sourceType, tokenSource.Name, () => snapshot.Get(tokenSource.Name));
             });
         }
         return failures;
 
-        void RecordIfThrows(Type source, string? name, Action create)
+        void RecordIfThrows(Type sourceType, string? name, Action create)
         {
             try
             {
@@ -44,7 +45,7 @@ internal sealed class OptionsBindingTester(IServiceCollection registered, IServi
             }
             catch (Exception failure)
             {
-                failures[(source, name)] = failure;
+                failures[(sourceType, name)] = failure;
             }
         }
     }

@@ -5,38 +5,38 @@ namespace RaftKv.Hosting.Settings;
 /// </summary>
 internal sealed class SettingsCatchUpTracker(string? storeKey, string prefix)
 {
-    private volatile PublishedPosition? _published;
+    private volatile PublishedPosition? _publishedPosition;
     private volatile CatchUpTarget? _target;
-    private volatile bool _isDone;
+    private volatile bool _isCaughtUpOrStopped;
 
     public string? StoreKey => storeKey;
 
     /// <summary>Records that all changes up to a revision are processed, and the number of keys at that revision.</summary>
-    public void Advance(long revision, int keyCount) => _published = new PublishedPosition(revision, keyCount);
+    public void RecordPublished(long revision, int keyCount) => _publishedPosition = new PublishedPosition(revision, keyCount);
 
     /// <summary>Marks the feed as stopped, so that readiness no longer waits for it.</summary>
-    public void MarkStopped() => _isDone = true;
+    public void MarkStopped() => _isCaughtUpOrStopped = true;
 
     /// <summary>
     /// Compares the progress with the store's state at the first call, so that constantly changing settings cannot delay readiness forever.
     /// </summary>
     public async ValueTask<bool> HasCaughtUpAsync(IKeyValueStore store, CancellationToken cancellationToken)
     {
-        if (_isDone)
+        if (_isCaughtUpOrStopped)
             return true;
         if (_target is not { } target)
         {
             RangeOptions options = new() { Serializable = true, KeysOnly = true };
-            RangeResult found = await store.RangeAsync(KeyRange.Prefix(prefix), options, cancellationToken).ConfigureAwait(false);
-            long lastPutRevision = found.Items.Select(static pair => pair.ModRevision).DefaultIfEmpty().Max();
-            _target = target = new CatchUpTarget(found.Revision, lastPutRevision, found.Items.Count);
+            RangeResult rangeResult = await store.RangeAsync(KeyRange.Prefix(prefix), options, cancellationToken).ConfigureAwait(false);
+            long lastPutRevision = rangeResult.Items.Select(static pair => pair.ModRevision).DefaultIfEmpty().Max();
+            _target = target = new CatchUpTarget(rangeResult.Revision, lastPutRevision, rangeResult.Items.Count);
         }
         // The watch skips writes to other keys, so it may never reach the target revision. It is enough to have seen the last put and to have the
         // same number of keys, which proves that no deletion is missing.
-        if (_published is { } published
-            && (published.Revision >= target.Revision || (published.Revision >= target.LastPutRevision && published.KeyCount == target.KeyCount)))
-            _isDone = true;
-        return _isDone;
+        if (_publishedPosition is { } position
+            && (position.Revision >= target.Revision || (position.Revision >= target.LastPutRevision && position.KeyCount == target.KeyCount)))
+            _isCaughtUpOrStopped = true;
+        return _isCaughtUpOrStopped;
     }
 
     private sealed record PublishedPosition(long Revision, int KeyCount);

@@ -5,7 +5,7 @@ namespace RaftKv.Hosting.Settings;
 /// <summary>The configuration provider for settings in the store. It is empty until the store is open.</summary>
 internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfigurationSource
 {
-    private volatile TrialSettings? _trial;
+    private volatile TrialSettings? _trialSettings;
 
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
 
@@ -25,18 +25,18 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
     /// <summary>Runs a function with trial settings. Only the calling thread sees them, and listeners are not notified.</summary>
     public T RunWithTrialSettings<T>(IReadOnlyDictionary<string, string?> settings, Func<T> read)
     {
-        _trial = new TrialSettings(settings);
+        _trialSettings = new TrialSettings(settings);
         try
         {
             return read();
         }
         finally
         {
-            _trial = null;
+            _trialSettings = null;
         }
     }
 
-    private TrialSettings? CurrentThreadTrial => _trial is { } trial && trial.ThreadId == Environment.CurrentManagedThreadId ? trial : null;
+    private TrialSettings? CurrentThreadTrial => _trialSettings is { } trial && trial.ThreadId == Environment.CurrentManagedThreadId ? trial : null;
 
     private static Dictionary<string, string?> Copy(IReadOnlyDictionary<string, string?> settings) => new(settings, StringComparer.OrdinalIgnoreCase);
 

@@ -8,70 +8,71 @@ namespace RaftKv.Hosting.Settings;
 internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider configuration, OptionsBindingTester tester, ILogger logger)
 {
     // With more rejected values than this, the search for values that are valid only in combination is skipped.
-    private const int CombinationSearchMax = 16;
+    private const int CombinationSearchValuesMax = 16;
 
     // Values that made a listener throw. They are remembered, because retrying them would publish them again on every change of another key.
     private readonly Dictionary<string, (string? Value, Exception Reason)> _listenerRejections = new(StringComparer.OrdinalIgnoreCase);
-    private Values _published = Values.Empty.WithComparers(StringComparer.OrdinalIgnoreCase);
+    private Values _publishedValues = Values.Empty.WithComparers(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Publishes the valid subset of the wanted settings. Rejected settings keep their previous values.</summary>
-    /// <param name="desired">All settings.</param>
+    /// <param name="desiredValues">All settings.</param>
     /// <param name="isFallback">
     /// Whether older values replace rejected ones. The rejected values are still in the store, so they stay remembered.
     /// </param>
     /// <returns>The names of the rejected settings, each with the reason.</returns>
-    public Dictionary<string, Exception> PublishValid(IReadOnlyDictionary<string, string> desired, bool isFallback = false)
+    public Dictionary<string, Exception> PublishValid(IReadOnlyDictionary<string, string> desiredValues, bool isFallback = false)
     {
-        Dictionary<string, Exception> refused = new(StringComparer.OrdinalIgnoreCase);
+        Dictionary<string, Exception> errorsByName = new(StringComparer.OrdinalIgnoreCase);
         foreach ((string name, (string? value, Exception reason)) in _listenerRejections)
         {
-            if (desired.GetValueOrDefault(name) == value)
-                refused[name] = reason;
+            if (desiredValues.GetValueOrDefault(name) == value)
+                errorsByName[name] = reason;
             else if (!isFallback)
                 _listenerRejections.Remove(name);
         }
-        string[] changed =
+        string[] changedNames =
         [
-            .. desired.Keys.Union(_published.Keys, StringComparer.OrdinalIgnoreCase)
-                .Where(name => desired.GetValueOrDefault(name) != _published.GetValueOrDefault(name) && !refused.ContainsKey(name))
+            .. desiredValues.Keys.Union(_publishedValues.Keys, StringComparer.OrdinalIgnoreCase)
+                .Where(name => desiredValues.GetValueOrDefault(name) != _publishedValues.GetValueOrDefault(name) && !errorsByName.ContainsKey(name))
                 .Order(StringComparer.Ordinal),
         ];
-        if (changed.Length == 0)
-            return refused;
+        if (changedNames.Length == 0)
+            return errorsByName;
 
         // First test the changes without publishing them. Options that already fail with the current settings do not count against a change.
-        Values before = _published;
-        Lazy<Dictionary<(Type, string?), Exception>> baselineFailures = new(() => configuration.RunWithTrialSettings(before, tester.FindFailures));
-        Values accepted = FilterValid(before, changed, desired, refused, values =>
+        Values previousValues = _publishedValues;
+        Lazy<Dictionary<(Type, string?), Exception>> baselineFailures = new(
+            () => configuration.RunWithTrialSettings(previousValues, tester.FindFailures));
+        Values acceptedValues = FilterValid(previousValues, changedNames, desiredValues, errorsByName, values =>
             configuration.RunWithTrialSettings(values, tester.FindFailures).FirstOrDefault(
                 failure => !baselineFailures.Value.ContainsKey(failure.Key)).Value);
 
         // Listener failures can be detected only by publishing the values.
-        if (accepted == before || Publish(accepted) is null)
-            return refused;
-        changed = [.. changed.Where(name => !refused.ContainsKey(name))];
-        if (Publish(before) is { } unrelatedFailure)
+        if (acceptedValues == previousValues || Publish(acceptedValues) is null)
+            return errorsByName;
+        changedNames = [.. changedNames.Where(name => !errorsByName.ContainsKey(name))];
+        if (Publish(previousValues) is { } unrelatedFailure)
             HostingLog.ListenerFailed(logger, unrelatedFailure);
         else
-            accepted = FilterValid(before, changed, desired, refused, Publish);
-        foreach (string name in changed.Where(refused.ContainsKey))
-            _listenerRejections.TryAdd(name, (desired.GetValueOrDefault(name), refused[name]));
-        if (accepted != _published)
-            Publish(accepted);
-        return refused;
+            acceptedValues = FilterValid(previousValues, changedNames, desiredValues, errorsByName, Publish);
+        foreach (string name in changedNames.Where(errorsByName.ContainsKey))
+            _listenerRejections.TryAdd(name, (desiredValues.GetValueOrDefault(name), errorsByName[name]));
+        if (acceptedValues != _publishedValues)
+            Publish(acceptedValues);
+        return errorsByName;
     }
 
     // Bisects the changes, so that finding one bad value among n takes about 2 log n trials.
     private static Values FilterValid(
-        Values accepted, string[] changed, IReadOnlyDictionary<string, string> desired, Dictionary<string, Exception> refused,
+        Values acceptedValues, string[] changedNames, IReadOnlyDictionary<string, string> desiredValues, Dictionary<string, Exception> errorsByName,
         Func<Values, Exception?> validate)
     {
         List<string> rejectedNames = [];
-        Bisect(changed);
+        Bisect(changedNames);
         // Retry the rejected values together, leaving out one at a time. A minimum and a maximum, for example, may be valid only in combination.
-        if (changed.Length > 2 && rejectedNames.Count is > 1 and <= CombinationSearchMax)
+        if (changedNames.Length > 2 && rejectedNames.Count is > 1 and <= CombinationSearchValuesMax)
             _ = rejectedNames.Exists(excluded => TryAccept([.. rejectedNames.Where(name => name != excluded)]) is null);
-        return accepted;
+        return acceptedValues;
 
         void Bisect(string[] names)
         {
@@ -79,7 +80,7 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
                 return;
             if (names is [var name])
             {
-                refused[name] = failure;
+                errorsByName[name] = failure;
                 rejectedNames.Add(name);
                 return;
             }
@@ -90,18 +91,19 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
         Exception? TryAccept(string[] names)
         {
             Values candidate = names.Aggregate(
-                accepted, (values, name) => desired.TryGetValue(name, out string? value) ? values.SetItem(name, value) : values.Remove(name));
+                acceptedValues, (values, name) =>
+                    desiredValues.TryGetValue(name, out string? value) ? values.SetItem(name, value) : values.Remove(name));
             if (validate(candidate) is { } failure)
                 return failure;
-            accepted = candidate;
-            Array.ForEach(names, name => refused.Remove(name));
+            acceptedValues = candidate;
+            Array.ForEach(names, name => errorsByName.Remove(name));
             return null;
         }
     }
 
     private Exception? Publish(Values values)
     {
-        _published = values;
+        _publishedValues = values;
         try
         {
             configuration.Publish(values);

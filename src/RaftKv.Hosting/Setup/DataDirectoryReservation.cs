@@ -10,7 +10,7 @@ namespace RaftKv.Hosting.Setup;
 /// The store locks its directory only when it opens, so two instances that start together could choose the same one. The reservation therefore takes
 /// its own lock, in the folder <c>.slots</c> next to the directories.
 /// </remarks>
-internal sealed class DataDirectoryReservation(string path, IStorageDirectory? folder, IDisposable? slotLock) : IDisposable
+internal sealed class DataDirectoryReservation(string path, IStorageDirectory? folder, IDisposable? reservationLock) : IDisposable
 {
     public string Path => path;
 
@@ -32,26 +32,26 @@ internal sealed class DataDirectoryReservation(string path, IStorageDirectory? f
 
     public void Dispose()
     {
-        slotLock?.Dispose();
+        reservationLock?.Dispose();
         folder?.Dispose();
     }
 
     private static DataDirectoryReservation? TryReserve(string path)
     {
-        (IStorageDirectory? folder, IDisposable? slotLock) = (null, null);
+        (IStorageDirectory? folder, IDisposable? reservationLock) = (null, null);
         try
         {
             folder = OsDirectory.Open(System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
-            slotLock = folder.Lock();
+            reservationLock = folder.Lock();
 
             // Check the directory's own lock too, because an earlier release or a tool uses a directory without reserving its slot.
-            using IStorageDirectory data = OsDirectory.Open(path);
-            data.Lock().Dispose();
-            return new DataDirectoryReservation(path, folder, slotLock);
+            using IStorageDirectory dataDirectory = OsDirectory.Open(path);
+            dataDirectory.Lock().Dispose();
+            return new DataDirectoryReservation(path, folder, reservationLock);
         }
         catch (StorageException e)
         {
-            slotLock?.Dispose();
+            reservationLock?.Dispose();
             folder?.Dispose();
 
             // Do not skip an unusable directory, because it may hold data. The store then reports why it cannot open the directory.

@@ -20,9 +20,9 @@ internal static class OptionsReader
         [typeof(DateTimeOffset)] = (TimestampParser.ExpectedFormat, static text => TimestampParser.Parse(text)),
     };
 
-    private static readonly string[] ListOptions = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
+    private static readonly string[] ListOptionNames = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
 
-    private static readonly Dictionary<string, SettingDescriptor> OptionsByName = SettableByName(SettingTable<RaftKvOptions>.Rows);
+    private static readonly Dictionary<string, SettingDescriptor> OptionsByName = SettableByName(SettingTable<RaftKvOptions>.Descriptors);
 
     /// <summary>The options that a configuration can set.</summary>
     public static IEnumerable<string> OptionNames => OptionsByName.Keys;
@@ -55,7 +55,7 @@ internal static class OptionsReader
         RaftKvOptions options, T? group, IConfigurationSection section)
         where T : class, new()
     {
-        Dictionary<string, SettingDescriptor> known = SettableByName(SettingTable<T>.Rows);
+        Dictionary<string, SettingDescriptor> knownOptions = SettableByName(SettingTable<T>.Descriptors);
         if (!string.IsNullOrEmpty(section.Value))
         {
             options.ParseErrors.Add(
@@ -63,9 +63,9 @@ internal static class OptionsReader
         }
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            if (!known.TryGetValue(setting.Key, out SettingDescriptor? option))
+            if (!knownOptions.TryGetValue(setting.Key, out SettingDescriptor? option))
                 options.ParseErrors.Add(
-                    DescribeUnknown(setting, FindTopLevelOption(options, section, setting) ?? NearestName(setting.Key, known.Keys)));
+                    DescribeUnknown(setting, FindTopLevelOption(options, section, setting) ?? NearestName(setting.Key, knownOptions.Keys)));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
                 SetOption(options, group ??= new T(), option, setting, root: null);
         }
@@ -89,9 +89,9 @@ internal static class OptionsReader
 
     private static void SetOption(RaftKvOptions options, object owner, SettingDescriptor option, IConfigurationSection setting, IConfiguration? root)
     {
-        bool isList = ListOptions.Contains(option.Name);
+        bool isList = ListOptionNames.Contains(option.Name);
         bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
-        (string expected, Func<string, object?> parse) = Parsers[option.Type];
+        (string expectedFormat, Func<string, object?> parse) = Parsers[option.Type];
         string? error = null;
         string? text = isList ? ListSettingReader.Read(setting, root, option.Name == nameof(RaftKvOptions.Members), out error) : setting.Value;
         if (error is not null)
@@ -100,9 +100,10 @@ internal static class OptionsReader
             option.Property.SetValue(owner, value);
         else if (!string.IsNullOrEmpty(text))
             options.ParseErrors.Add(
-                $"{setting.Path} is '{SecretRedactor.Redact(text)}', but must be {(isSize ? SettingValueParser.ExpectedSizeFormat : expected)}.");
+                $"{setting.Path} is '{SecretRedactor.Redact(text)}', but must be "
+                    + $"{(isSize ? SettingValueParser.ExpectedSizeFormat : expectedFormat)}.");
         else if (!isList && setting.GetChildren().Any())
-            options.ParseErrors.Add($"{setting.Path} is a section or an array, but must be {expected}.");
+            options.ParseErrors.Add($"{setting.Path} is a section or an array, but must be {expectedFormat}.");
     }
 
     // Finds the most similar name, by the number of shared letter pairs.

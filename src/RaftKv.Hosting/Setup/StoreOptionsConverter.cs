@@ -33,12 +33,12 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers();
         NodeId self = FindOwnNodeId(members);
         EndPoint? address = ReadAddress(nameof(options.Address), options.Address);
-        string cluster = options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
+        string clusterId = options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
         return SettingTable<RaftKvOptions>.CopyTo(options, new KeyValueStoreOptions
         {
-            DataDirectory = options.Storage is null ? ResolvePath(options.DataDirectory ?? DefaultDirectory(cluster, self)) : null,
+            DataDirectory = options.Storage is null ? ResolvePath(options.DataDirectory ?? DefaultDirectory(clusterId, self)) : null,
             LogDirectory = ResolvePathOrNull(options.LogDirectory),
-            ClusterId = cluster,
+            ClusterId = clusterId,
             NodeId = self,
             Members = members,
             Listen = ChooseListenAddress(members.GetValueOrDefault(self) ?? address, isNeeded: members.Count > 1 || IsJoining),
@@ -81,8 +81,8 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private string? ResolvePathOrUrl(string? folder) => BucketUrl.IsBucketUrl(folder) ? folder : ResolvePathOrNull(folder);
 
     // The cluster name may contain path separators or other characters that are invalid in a file name.
-    private static string DefaultDirectory(string cluster, NodeId self) =>
-        Path.Combine("data", $"{string.Concat(cluster.Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-'))}-{self}");
+    private static string DefaultDirectory(string clusterId, NodeId self) =>
+        Path.Combine("data", $"{string.Concat(clusterId.Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-'))}-{self}");
 
     private IReadOnlyDictionary<NodeId, EndPoint> ReadMembers()
     {
@@ -144,8 +144,8 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     {
         if (ReadAddress(name, text) is not { } address)
             return null;
-        if (ToIPEndPoint(address) is { } listen)
-            return listen;
+        if (ToIPEndPoint(address) is { } listenAddress)
+            return listenAddress;
         _errors.Add(
             $"{ConfigKey(name)} is '{SecretRedactor.Redact(text)}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
         return null;
@@ -177,12 +177,12 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
             (nameof(options.CertificateKeyFile), options.CertificateKeyFile),
             (nameof(options.TrustedRootsFile), options.TrustedRootsFile),
         ];
-        string[] missing = [.. files.Where(file => string.IsNullOrEmpty(file.Path)).Select(file => ConfigKey(file.Name))];
-        if (missing.Length == files.Length)
+        string[] missingKeys = [.. files.Where(file => string.IsNullOrEmpty(file.Path)).Select(file => ConfigKey(file.Name))];
+        if (missingKeys.Length == files.Length)
             return null;
-        if (missing.Length > 0)
+        if (missingKeys.Length > 0)
         {
-            _errors.Add($"{string.Join(" and ", missing)} is missing: TLS needs the certificate, its key and the trusted roots.");
+            _errors.Add($"{string.Join(" and ", missingKeys)} is missing: TLS needs the certificate, its key and the trusted roots.");
             return null;
         }
         if (files.Select(file => SecretFileValidator.FindError(ConfigKey(file.Name), file.Path, contentRoot)).OfType<string>()

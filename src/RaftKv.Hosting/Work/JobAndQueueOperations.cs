@@ -12,7 +12,7 @@ namespace RaftKv.Hosting.Work;
 /// </summary>
 internal sealed class JobAndQueueOperations(IKeyValueStore store, TimeProvider clock)
 {
-    public const string Status = "work-status";
+    public const string WorkStatus = "work-status";
     public const string JobStatus = "job-status";
     public const string JobPause = "job-pause";
     public const string JobResume = "job-resume";
@@ -31,7 +31,7 @@ internal sealed class JobAndQueueOperations(IKeyValueStore store, TimeProvider c
     private const int ConcurrentReadsMax = 16;
     private const int PreviewBytesMax = 1024;
 
-    private readonly JobAdministrator _jobs = new(store, clock);
+    private readonly JobAdministrator _jobAdministrator = new(store, clock);
 
     /// <summary>The operations that write.</summary>
     public static IReadOnlyList<string> WriteOperations { get; } =
@@ -46,8 +46,8 @@ internal sealed class JobAndQueueOperations(IKeyValueStore store, TimeProvider c
     /// </exception>
     public async Task<WorkResponse> RunAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
-        Status => new() { Findings = await GetFindingsAsync(cancellationToken).ConfigureAwait(false) },
-        JobStatus => new() { Jobs = await _jobs.ListAsync(null, cancellationToken).ConfigureAwait(false) },
+        WorkStatus => new() { Findings = await GetFindingsAsync(cancellationToken).ConfigureAwait(false) },
+        JobStatus => new() { Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false) },
         QueueStatus when request.Name is not null =>
             new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
         QueueStatus => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
@@ -58,19 +58,20 @@ internal sealed class JobAndQueueOperations(IKeyValueStore store, TimeProvider c
     /// <summary>Finds the stuck work of all jobs and registered queues. Reading a queue needs a quorum.</summary>
     public async Task<IReadOnlyList<Finding>> GetFindingsAsync(CancellationToken cancellationToken) =>
     [
-        .. JobAndQueueChecker.GetFindings(await _jobs.ListAsync(null, cancellationToken).ConfigureAwait(false)),
+        .. JobAndQueueChecker.GetFindings(await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false)),
         .. JobAndQueueChecker.GetFindings(await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false)),
     ];
 
     public async Task<QueueList> ListQueuesAsync(int limit, Func<string, bool> isVisible, CancellationToken cancellationToken)
     {
-        RangeOptions firstPage = new() { Serializable = true, KeysOnly = true, Limit = limit };
-        RangeResult found = await store.RangeAsync(KeyRange.Prefix(QueueKeys.QueueListPrefix), firstPage, cancellationToken).ConfigureAwait(false);
-        IEnumerable<string> names = found.Items.Select(static pair => pair.KeyText[QueueKeys.QueueListPrefix.Length..]);
+        RangeOptions firstPageOptions = new() { Serializable = true, KeysOnly = true, Limit = limit };
+        RangeResult rangeResult = await store.RangeAsync(
+            KeyRange.Prefix(QueueKeys.QueueListPrefix), firstPageOptions, cancellationToken).ConfigureAwait(false);
+        IEnumerable<string> names = rangeResult.Items.Select(static pair => pair.KeyText[QueueKeys.QueueListPrefix.Length..]);
         List<QueueSummary> queues = [];
         foreach (string[] batch in names.Where(name => name.Length > 0 && isVisible(name)).Chunk(ConcurrentReadsMax))
             queues.AddRange(await Task.WhenAll(batch.Select(name => QueueSummary.ReadAsync(store, name, cancellationToken))).ConfigureAwait(false));
-        return new QueueList(queues, found.More);
+        return new QueueList(queues, rangeResult.More);
     }
 
     public async Task<QueueItemListing> ListItemsAsync(OperatorRequest request, CancellationToken cancellationToken)
@@ -82,8 +83,8 @@ internal sealed class JobAndQueueOperations(IKeyValueStore store, TimeProvider c
             "dead" => QueueItemState.Dead,
             _ => throw InvalidTargetError("The state must be running, delayed or dead."),
         };
-        if (request.After is { } after && !QueueItemId.IsValid(after))
-            throw InvalidTargetError($"'{after}' is not the ID of an item. Use the value that the previous page returned.");
+        if (request.After is { } afterId && !QueueItemId.IsValid(afterId))
+            throw InvalidTargetError($"'{afterId}' is not the ID of an item. Use the value that the previous page returned.");
         QueueItemPage page =
             await store.Queues.ListItemsAsync(RequireName(request), state, request.After, request.Limit, cancellationToken).ConfigureAwait(false);
         return new QueueItemListing([.. page.Items.Select(ToListedItem)], page.Next);
@@ -92,14 +93,14 @@ internal sealed class JobAndQueueOperations(IKeyValueStore store, TimeProvider c
     /// <summary>Runs one of <see cref="WriteOperations"/>.</summary>
     public Task<WorkChange> ChangeAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
-        JobPause => ToChangeAsync(_jobs.PauseAsync(RequireName(request), cancellationToken)),
-        JobResume => ToChangeAsync(_jobs.ResumeAsync(RequireName(request), cancellationToken)),
-        JobRun => ToChangeAsync(_jobs.RunNowAsync(RequireName(request), cancellationToken)),
-        JobCancel => ToChangeAsync(_jobs.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
-        JobRemove => ToChangeAsync(_jobs.RemoveAsync(RequireName(request), cancellationToken)),
+        JobPause => ToChangeAsync(_jobAdministrator.PauseAsync(RequireName(request), cancellationToken)),
+        JobResume => ToChangeAsync(_jobAdministrator.ResumeAsync(RequireName(request), cancellationToken)),
+        JobRun => ToChangeAsync(_jobAdministrator.RunNowAsync(RequireName(request), cancellationToken)),
+        JobCancel => ToChangeAsync(_jobAdministrator.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
+        JobRemove => ToChangeAsync(_jobAdministrator.RemoveAsync(RequireName(request), cancellationToken)),
         QueuePause or QueueResume or QueueRequeue => ChangeQueueAsync(request.Operation, RequireName(request), cancellationToken),
-        ItemRetry => RetryAsync(RequireName(request), request.Id ?? "", cancellationToken),
-        ItemDelete => DeleteAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        ItemRetry => RetryItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        ItemDelete => DeleteItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
         _ => throw new RaftKvException($"The member runs an older release, which lacks the operation {request.Operation}.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.FormatNotSpoken,
@@ -142,19 +143,19 @@ internal sealed class JobAndQueueOperations(IKeyValueStore store, TimeProvider c
         }
     }
 
-    private async Task<WorkChange> RetryAsync(string name, string id, CancellationToken cancellationToken) =>
+    private async Task<WorkChange> RetryItemAsync(string name, string id, CancellationToken cancellationToken) =>
         await store.Queues.RetryNowAsync(name, id, cancellationToken).ConfigureAwait(false)
             ? new WorkChange("The item is ready for its next attempt.")
             : throw InvalidTargetError($"The queue '{name}' has no running, delayed or dead item '{id}'. List the items again.");
 
-    private async Task<WorkChange> DeleteAsync(string name, string id, CancellationToken cancellationToken) =>
+    private async Task<WorkChange> DeleteItemAsync(string name, string id, CancellationToken cancellationToken) =>
         await store.Queues.CancelAsync(name, id, cancellationToken).ConfigureAwait(false)
             ? new WorkChange("The item was deleted.")
             : throw InvalidTargetError($"The queue '{name}' has no item '{id}'. List the items again.");
 
-    private static async Task<WorkChange> ToChangeAsync(Task<JobOperationResult> changing)
+    private static async Task<WorkChange> ToChangeAsync(Task<JobOperationResult> resultTask)
     {
-        JobOperationResult change = await changing.ConfigureAwait(false);
+        JobOperationResult change = await resultTask.ConfigureAwait(false);
         return change.Outcome == JobOperationOutcome.Done ? new WorkChange(change.Message, change.Warning) : throw InvalidTargetError(change.Message);
     }
 

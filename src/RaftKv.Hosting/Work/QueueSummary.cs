@@ -34,10 +34,10 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
         QueueActivity activity = await store.Queues.GetActivityAsync(name, cancellationToken).ConfigureAwait(false);
         return new QueueSummary(name, status.Depth, status.Ready, status.OldestAge?.TotalSeconds, status.DeadLetters)
         {
-            Running = activity.Running,
-            Hung = activity.Overdue,
-            Failing = activity.Failing,
-            Consumers = activity.Consumers,
+            Running = activity.RunningCount,
+            Hung = activity.OverdueCount,
+            Failing = activity.FailingCount,
+            Consumers = activity.ConsumerCount,
             IsPaused = status.IsPaused,
             HasOlderConsumers = activity.HasLegacyConsumers,
         };

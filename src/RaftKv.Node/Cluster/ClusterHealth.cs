@@ -23,7 +23,8 @@ public sealed class ClusterHealth
     /// <summary>Describes the cluster's health.</summary>
     public override string ToString()
     {
-        string failures = FailuresTolerated switch { 0 => "no more failures", 1 => "1 more failure", _ => $"{FailuresTolerated} more failures" };
-        return $"The cluster has {Voters} {(Voters == 1 ? "voter" : "voters")} and tolerates {failures}. {Activity}".TrimEnd();
+        string toleratedFailuresText = FailuresTolerated switch { 0 => "no more failures", 1 => "1 more failure", _ =>
+            $"{FailuresTolerated} more failures" };
+        return $"The cluster has {Voters} {(Voters == 1 ? "voter" : "voters")} and tolerates {toleratedFailuresText}. {Activity}".TrimEnd();
     }
 }

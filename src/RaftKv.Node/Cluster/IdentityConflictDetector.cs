@@ -8,7 +8,7 @@ internal static class IdentityConflictDetector
     public const string DuplicateMemberAdvice = "stop one of them, or give it its own NodeId (with Peers: an empty directory)";
 
     /// <summary>Whether two cluster identities are known and differ. 0 is unknown.</summary>
-    public static bool AreDifferentClusters(long identity, long other) => identity != 0 && other != 0 && identity != other;
+    public static bool AreDifferentClusters(long identity, long otherIdentity) => identity != 0 && otherIdentity != 0 && identity != otherIdentity;
 
     /// <summary>Describes that two members belong to different clusters. The text is the same on both sides.</summary>
     public static string DescribeClusterMismatch(string clusterId, (NodeId Member, long Identity) first, (NodeId Member, long Identity) second)

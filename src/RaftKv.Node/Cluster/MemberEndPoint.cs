@@ -23,10 +23,10 @@ public static class MemberEndPoint
     {
         ArgumentNullException.ThrowIfNull(text);
         address = null;
-        int colon = text.LastIndexOf(':');
-        if (colon < 1 || !ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out ushort port))
+        int colonIndex = text.LastIndexOf(':');
+        if (colonIndex < 1 || !ushort.TryParse(text.AsSpan(colonIndex + 1), NumberStyles.None, CultureInfo.InvariantCulture, out ushort port))
             return false;
-        ReadOnlySpan<char> host = text.AsSpan(0, colon);
+        ReadOnlySpan<char> host = text.AsSpan(0, colonIndex);
         if (host is ['[', .., ']'])
             host = host[1..^1];
         if (host.IsEmpty)

@@ -8,7 +8,7 @@ internal static class MemberListFormatter
     /// <summary>"member 1", or "members 1, 2 and 3".</summary>
     public static string Format(IEnumerable<NodeId> members)
     {
-        NodeId[] all = [.. members];
-        return all.Length == 1 ? $"member {all[0]}" : $"members {string.Join(", ", all[..^1])} and {all[^1]}";
+        NodeId[] memberIds = [.. members];
+        return memberIds.Length == 1 ? $"member {memberIds[0]}" : $"members {string.Join(", ", memberIds[..^1])} and {memberIds[^1]}";
     }
 }

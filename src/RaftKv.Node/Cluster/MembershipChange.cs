@@ -125,18 +125,18 @@ public sealed class MembershipChange
     internal string? Address => _address;
 
     /// <summary>Creates a change from the fields of a request. Returns null if they are invalid.</summary>
-    internal static MembershipChange? FromWire(byte kind, NodeId node, string? address, NodeId replaced)
+    internal static MembershipChange? FromWire(byte kind, NodeId node, string? address, NodeId replacedNode)
     {
         if (kind >= ForcedFlag)
-            return FromWire((byte)(kind - ForcedFlag), node, address, replaced)?.Force();
+            return FromWire((byte)(kind - ForcedFlag), node, address, replacedNode)?.Force();
         if (kind == PromoteIfCaughtUpKind)
-            return node.Value >= 1 && replaced == NodeId.None && address is null ? PromoteIfCaughtUp(node) : null;
+            return node.Value >= 1 && replacedNode == NodeId.None && address is null ? PromoteIfCaughtUp(node) : null;
         MemberChangeKind changeKind = (MemberChangeKind)kind;
         if (changeKind == FormatActivationKind)
-            return node == NodeId.None && replaced == NodeId.None && address is null ? ActivateFormat() : null;
+            return node == NodeId.None && replacedNode == NodeId.None && address is null ? ActivateFormat() : null;
         if (changeKind == LookupKind)
         {
-            bool isValidLookup = node == NodeId.None && replaced == NodeId.None && address is not null && MemberAddress.IsValid(address);
+            bool isValidLookup = node == NodeId.None && replacedNode == NodeId.None && address is not null && MemberAddress.IsValid(address);
             return isValidLookup ? new MembershipChange(changeKind, node, address) : null;
         }
         bool isValid = changeKind switch
@@ -146,10 +146,10 @@ public sealed class MembershipChange
             MemberChangeKind.Remove or LeadershipTransferKind => address is null,
             _ => false,
         };
-        bool replaces = replaced != NodeId.None;
-        if (!isValid || node.Value < 1 || replaced.Value < 0 || (replaces && (changeKind != MemberChangeKind.Join || address is null)))
+        bool isReplacement = replacedNode != NodeId.None;
+        if (!isValid || node.Value < 1 || replacedNode.Value < 0 || (isReplacement && (changeKind != MemberChangeKind.Join || address is null)))
             return null;
-        return address is null || MemberAddress.IsValid(address) ? new MembershipChange(changeKind, node, address, replaced) : null;
+        return address is null || MemberAddress.IsValid(address) ? new MembershipChange(changeKind, node, address, replacedNode) : null;
     }
 
     /// <summary>Whether the change only adds the given node.</summary>
@@ -167,49 +167,49 @@ public sealed class MembershipChange
         return _replacedNode == NodeId.None ? $"{_kind} {_node}{suffix}" : $"{_kind} {_node}{suffix} replacing {_replacedNode}";
     }
 
-    /// <param name="current">The configuration.</param>
+    /// <param name="configuration">The configuration.</param>
     /// <param name="newestFormat">The newest log format that this build supports.</param>
-    internal bool IsInEffect(Configuration current, LogFormat newestFormat)
+    internal bool IsInEffect(Configuration configuration, LogFormat newestFormat)
     {
         if (IsAdmission)
-            return current.IsMember(_node);
+            return configuration.IsMember(_node);
         if (IsFormatActivation)
-            return !current.IsJoint && current.Format.IsAtLeast(newestFormat);
-        if (current.IsJoint || (_replacedNode != NodeId.None && current.IsMember(_replacedNode)))
+            return !configuration.IsJoint && configuration.Format.IsAtLeast(newestFormat);
+        if (configuration.IsJoint || (_replacedNode != NodeId.None && configuration.IsMember(_replacedNode)))
             return false;
-        if (_address is not null && current.AddressOf(_node) != _address)
+        if (_address is not null && configuration.AddressOf(_node) != _address)
             return false;
         return _kind switch
         {
-            MemberChangeKind.Remove => !current.IsMember(_node),
-            MemberChangeKind.Join => current.IsVoter(_node) || current.Joining.Contains(_node),
-            MemberChangeKind.AddLearner => current.IsLearner(_node) && (_address is not null || !current.Joining.Contains(_node)),
-            MemberChangeKind.AddWitness => current.IsWitness(_node),
-            _ => current.IsMember(_node),
+            MemberChangeKind.Remove => !configuration.IsMember(_node),
+            MemberChangeKind.Join => configuration.IsVoter(_node) || configuration.Joining.Contains(_node),
+            MemberChangeKind.AddLearner => configuration.IsLearner(_node) && (_address is not null || !configuration.Joining.Contains(_node)),
+            MemberChangeKind.AddWitness => configuration.IsWitness(_node),
+            _ => configuration.IsMember(_node),
         };
     }
 
     /// <summary>Returns why the change is invalid for the current configuration, or null if it is valid.</summary>
-    internal string? FindConflict(Configuration current)
+    internal string? FindConflict(Configuration configuration)
     {
         if (IsAdmission)
             return null;
         bool isAddition = _address is not null && _kind != MemberChangeKind.Readdress;
         if (!isAddition)
-            return _kind == MemberChangeKind.Remove || current.IsMember(_node) ? null : $"There is no member {_node}.";
+            return _kind == MemberChangeKind.Remove || configuration.IsMember(_node) ? null : $"There is no member {_node}.";
         if (_node.Value < 1)
             return "A member ID must be 1 or more.";
         if (_replacedNode == _node)
             return $"Member {_node} cannot replace itself.";
-        if (_replacedNode != NodeId.None && !current.IsMember(_replacedNode) && !current.IsMember(_node))
+        if (_replacedNode != NodeId.None && !configuration.IsMember(_replacedNode) && !configuration.IsMember(_node))
             return $"There is no member {_replacedNode} to replace.";
-        if (current.AddressOf(_node) is { } known && known != _address)
-            return $"Member {_node} already exists at {known}. Move it, or give the new member another ID.";
-        foreach (NodeId member in current.Members())
+        if (configuration.AddressOf(_node) is { } knownAddress && knownAddress != _address)
+            return $"Member {_node} already exists at {knownAddress}. Move it, or give the new member another ID.";
+        foreach (NodeId member in configuration.Members())
         {
-            if (member != _node && current.AddressOf(member) == _address)
+            if (member != _node && configuration.AddressOf(member) == _address)
                 return $"Member {member} already has the address {_address}.";
-            if (current.AddressOf(member) is null)
+            if (configuration.AddressOf(member) is null)
                 return $"Member {member} has no recorded address, so a new member could not reach it. Set its address with MoveAsync first.";
         }
         return null;

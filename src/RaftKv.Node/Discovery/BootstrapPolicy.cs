@@ -17,36 +17,36 @@ internal static class BootstrapPolicy
     /// Returns the proposal that all nodes should agree on, or null if there is none. A proposal qualifies if some node is bound to it and it can
     /// still complete.
     /// </summary>
-    /// <param name="nodes">All known nodes, including this one, without duplicates.</param>
-    public static Configuration? BestProposal(IReadOnlyList<PeerReport> nodes) => nodes
-        .Select(static node => node.Proposal).OfType<Configuration>()
-        .Where(proposal => 2 * nodes.Count(node => node.IsVoterIn(proposal)) > proposal.Voters.Length)
+    /// <param name="reports">All known nodes, including this one, without duplicates.</param>
+    public static Configuration? BestProposal(IReadOnlyList<PeerReport> reports) => reports
+        .Select(static node => node.BootstrapProposal).OfType<Configuration>()
+        .Where(proposal => 2 * reports.Count(node => node.IsVoterIn(proposal)) > proposal.Voters.Length)
         .MinBy(static proposal => proposal.Identity);
 
     /// <summary>Returns the node that proposes the initial members. All releases choose the same node, which need not be an initial member.</summary>
-    public static PeerReport ChooseProposer(IReadOnlyList<PeerReport> nodes) =>
-        nodes.Where(static node => node.MayBootstrap).MinBy(static node => node.Node)!;
+    public static PeerReport ChooseProposer(IReadOnlyList<PeerReport> reports) =>
+        reports.Where(static node => node.MayBootstrap).MinBy(static node => node.Node)!;
 
     /// <summary>
     /// Returns the initial members: one from each zone in turn, with low ordinals first. The result is shorter than requested if there are too few
     /// candidates.
     /// </summary>
-    public static PeerReport[] ChooseInitialMembers(IReadOnlyList<PeerReport> nodes, int voters) =>
+    public static PeerReport[] ChooseInitialMembers(IReadOnlyList<PeerReport> reports, int voterCount) =>
     [
-        .. nodes.Where(static node => node.MayBootstrap).OrderBy(PreferenceRank)
+        .. reports.Where(static node => node.MayBootstrap).OrderBy(PreferenceRank)
             .GroupBy(static node => node.Zone).SelectMany(static zone => zone.Index())
-            .OrderBy(static ranked => (ranked.Index, PreferenceRank(ranked.Item))).Take(voters)
+            .OrderBy(static ranked => (ranked.Index, PreferenceRank(ranked.Item))).Take(voterCount)
             .Select(static ranked => ranked.Item).OrderBy(static node => node.Node),
     ];
 
     /// <summary>Creates the configuration for the first entry of a new cluster's log.</summary>
-    public static Configuration CreateProposal(PeerReport[] initialMembers, bool activatesFormats, long identity)
+    public static Configuration CreateProposal(PeerReport[] initialMembers, bool activatesFormats, long clusterIdentity)
     {
         // Every build that supports discovery also supports identities, so no downgrade needs an older library format.
-        LogFormat newestFormat = initialMembers.Select(static member => member.Formats.Max).Aggregate(LogFormat.Lower);
+        LogFormat newestFormat = initialMembers.Select(static member => member.SupportedFormats.Max).Aggregate(LogFormat.Lower);
         LogFormat format = activatesFormats
             ? newestFormat
-            : newestFormat with { Machine = initialMembers.Max(static member => member.Formats.Min.Machine) };
+            : newestFormat with { Machine = initialMembers.Max(static member => member.SupportedFormats.Min.Machine) };
         return new Configuration(
             [.. initialMembers.Select(static member => member.Node)],
             incarnations: [.. initialMembers.Select(static member => new MemberIncarnation(member.Node, member.Incarnation))],
@@ -56,8 +56,8 @@ internal static class BootstrapPolicy
                     .Select(static member => new MemberAddress(member.Node, member.Address)),
             ],
             format: format)
-        { Identity = identity };
+        { Identity = clusterIdentity };
     }
 
-    private static (int Ordinal, long Id) PreferenceRank(PeerReport node) => (node.Ordinal ?? int.MaxValue, node.Node.Value);
+    private static (int Ordinal, long Id) PreferenceRank(PeerReport node) => (node.PodOrdinal ?? int.MaxValue, node.Node.Value);
 }

@@ -4,8 +4,8 @@ namespace RaftKv.Node.Discovery;
 internal enum DiscoveryLogKind
 {
     /// <summary>The node binds itself to a proposal, bootstraps, asks to join, or as the leader adds or moves a member.</summary>
-    Decided,
+    Decision,
 
     /// <summary>The node has no leader, and reports what it is waiting for.</summary>
-    Waits,
+    WaitReason,
 }

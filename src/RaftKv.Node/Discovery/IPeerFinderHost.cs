@@ -30,7 +30,7 @@ internal interface IPeerFinderHost
     void SendProbe(string address, PeerReport request);
 
     /// <summary>Durably stores a report with its bootstrap proposal, replacing the previous one.</summary>
-    void PersistBinding(PeerReport report);
+    void PersistProposalBinding(PeerReport report);
 
     /// <summary>Starts an empty log with the agreed configuration.</summary>
     void Bootstrap(Configuration proposal);
@@ -48,5 +48,5 @@ internal interface IPeerFinderHost
     void ReportClusterMismatch(PeerReport first, PeerReport other);
 
     /// <summary>A probe has shown another process with this node's ID. Called for each probe that shows it.</summary>
-    void ReportDuplicate(PeerReport other);
+    void ReportDuplicateNodeId(PeerReport other);
 }

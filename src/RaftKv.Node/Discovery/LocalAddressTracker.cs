@@ -53,5 +53,6 @@ internal sealed class LocalAddressTracker(PeerFinderOptions options)
             _natAddress = "";
     }
 
-    private static bool IsLoopback(string address) => IPEndPoint.TryParse(address, out IPEndPoint? parsed) && IPAddress.IsLoopback(parsed.Address);
+    private static bool IsLoopback(string address) =>
+        IPEndPoint.TryParse(address, out IPEndPoint? endPoint) && IPAddress.IsLoopback(endPoint.Address);
 }

@@ -13,34 +13,35 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
     private const int RetryTicks = 5;
 
     private readonly SortedList<NodeId, (string Address, long At)> _joinRequests = [];
-    private bool _isChanging;
-    private long _failedAt = PeerContact.NeverTick;
+    private bool _isChangeInFlight;
+    private long _lastFailureTick = PeerContact.NeverTick;
 
     /// <summary>Records a join request from a non-member that has been reached at its address.</summary>
-    public void RecordJoinRequest(PeerReport joiner, long now)
+    public void RecordJoinRequest(PeerReport joiner, long nowTick)
     {
         if (joiner.Address.Length > 0 && _joinRequests.Count < PeerContactTable.CountMax)
-            _joinRequests[joiner.Node] = (joiner.Address, now);
+            _joinRequests[joiner.Node] = (joiner.Address, nowTick);
     }
 
-    public void OnChangeCompleted(bool succeeded, long now) => (_isChanging, _failedAt) = (false, succeeded ? PeerContact.NeverTick : now);
+    public void OnChangeCompleted(bool succeeded, long nowTick) =>
+        (_isChangeInFlight, _lastFailureTick) = (false, succeeded ? PeerContact.NeverTick : nowTick);
 
-    public void Step(RaftStatus status, string ownAddress, long now)
+    public void Step(RaftStatus status, string ownAddress, long nowTick)
     {
         if (status.Role != Role.Leader)
             _joinRequests.Clear();
-        else if (!_isChanging && now - _failedAt >= RetryTicks && !TryUpdateAddress(self, ownAddress, status.Configuration)
-            && !TryAdmitNext(status.Configuration, now))
+        else if (!_isChangeInFlight && nowTick - _lastFailureTick >= RetryTicks && !TryUpdateAddress(self, ownAddress, status.Configuration)
+            && !TryAdmitNext(status.Configuration, nowTick))
             UpdatePeerAddresses(status.Configuration);
     }
 
-    private bool TryAdmitNext(Configuration members, long now)
+    private bool TryAdmitNext(Configuration members, long nowTick)
     {
         while (_joinRequests.Count > 0)
         {
-            (NodeId node, (string address, long requestedAt)) = _joinRequests.MinBy(static joiner => joiner.Value.At);
+            (NodeId node, (string address, long requestTick)) = _joinRequests.MinBy(static joiner => joiner.Value.At);
             _joinRequests.Remove(node);
-            if (members.IsMember(node) || now - requestedAt >= JoinRequestLifetimeTicks)
+            if (members.IsMember(node) || nowTick - requestTick >= JoinRequestLifetimeTicks)
                 continue;
             SubmitChange(
                 MembershipChange.AdmitAsLearner(node, address), $"Adding {PeerFormatter.FormatMember(node, address)} as a learner at its request.");
@@ -69,8 +70,8 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
 
     private void SubmitChange(MembershipChange change, string message)
     {
-        _isChanging = true;
-        host.Log(DiscoveryLogKind.Decided, message);
+        _isChangeInFlight = true;
+        host.Log(DiscoveryLogKind.Decision, message);
         host.SubmitChange(change);
     }
 }

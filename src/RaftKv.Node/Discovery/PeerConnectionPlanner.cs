@@ -30,15 +30,17 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
             entry => entry.Node, entry => entry.Address));
 
     // Reused by each update, which usually finds no change.
-    private readonly SortedList<NodeId, string> _nextPeers = [];
+    private readonly SortedList<NodeId, string> _nextPeerAddresses = [];
 
-    private SortedList<NodeId, string> _peers = [];
-    private (Configuration? Members, bool TalksToAll) _requiredPeersSource;
+    private SortedList<NodeId, string> _peerAddresses = [];
+    private (Configuration? Members, bool ConnectsToAll) _requiredPeersCacheKey;
     private NodeId[] _requiredPeers = [];
 
     /// <summary>The peers that are not contacted, because their recorded addresses are not verified and no others are known.</summary>
     public IEnumerable<KeyValuePair<NodeId, string>> SkippedPeers =>
-        _unverifiedAddresses.Count == 0 ? [] : _unverifiedAddresses.Where(peer => _requiredPeers.Contains(peer.Key) && !_peers.ContainsKey(peer.Key));
+        _unverifiedAddresses.Count == 0
+            ? []
+            : _unverifiedAddresses.Where(peer => _requiredPeers.Contains(peer.Key) && !_peerAddresses.ContainsKey(peer.Key));
 
     /// <summary>The recorded addresses that date from before the start and are not verified.</summary>
     public IReadOnlyCollection<KeyValuePair<NodeId, string>> UnverifiedAddresses => _unverifiedAddresses;
@@ -47,7 +49,7 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     public bool IsUnverified(NodeId member) => _unverifiedAddresses.ContainsKey(member);
 
     /// <summary>Whether a peer is dialed at an address.</summary>
-    public bool HasPeerAt(string address) => _peers.Any(peer => peer.Value == address && peer.Key != self);
+    public bool HasPeerAt(string address) => _peerAddresses.Any(peer => peer.Value == address && peer.Key != self);
 
     /// <summary>Verifies the recorded addresses that meet a condition.</summary>
     public void MarkVerifiedWhere(Func<NodeId, string, bool> isVerified)
@@ -60,75 +62,75 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     }
 
     /// <summary>Returns the address at which a peer is dialed, or null if the node is not a peer.</summary>
-    public string? AddressOf(NodeId peer) => _peers.GetValueOrDefault(peer);
+    public string? AddressOf(NodeId peer) => _peerAddresses.GetValueOrDefault(peer);
 
     /// <summary>Whether a connection to an address is open.</summary>
-    public bool IsConnectedAt(string address) => _peers.Any(peer => peer.Value == address && host.IsConnected(peer.Key));
+    public bool IsConnectedAt(string address) => _peerAddresses.Any(peer => peer.Value == address && host.IsConnected(peer.Key));
 
     /// <summary>A probe has reached a node of this deployment at an address.</summary>
-    public void RecordSeen(NodeId node, string address, long now)
+    public void RecordSeen(NodeId node, string address, long nowTick)
     {
         if (node != self && address.Length > 0 && (_seenAddresses.Count < PeerContactTable.CountMax || _seenAddresses.ContainsKey(node)))
-            _seenAddresses[node] = (address, now);
+            _seenAddresses[node] = (address, nowTick);
     }
 
     /// <summary>Temporarily accepts a node that is not a peer. It may be the leader or a candidate of a newer configuration.</summary>
-    public void AddTemporaryPeer(NodeId node, string address, long now)
+    public void AddTemporaryPeer(NodeId node, string address, long nowTick)
     {
         if (!_seenAddresses.ContainsKey(node))
-            RecordSeen(node, address, now);
+            RecordSeen(node, address, nowTick);
         if (node != self && (_temporaryPeers.Count < TemporaryPeersMax || _temporaryPeers.ContainsKey(node)))
-            _temporaryPeers[node] = now + SeenAddressLifetimeTicks;
+            _temporaryPeers[node] = nowTick + SeenAddressLifetimeTicks;
     }
 
     /// <summary>Updates the transport's peers if they have changed.</summary>
-    public void Update(RaftStatus status, string ownAddress, long now)
+    public void Update(RaftStatus status, string ownAddress, long nowTick)
     {
         Configuration members = status.Configuration;
-        UpdateRequiredPeers(members, connectsToAll: members.IsVoter(self) || status.Role == Role.Leader, now);
+        UpdateRequiredPeers(members, connectsToAll: members.IsVoter(self) || status.Role == Role.Leader, nowTick);
         if (status.Leader != NodeId.None && status.Leader != self && !_requiredPeers.Contains(status.Leader))
-            _temporaryPeers[status.Leader] = now + SeenAddressLifetimeTicks;
+            _temporaryPeers[status.Leader] = nowTick + SeenAddressLifetimeTicks;
         MarkVerifiedWhere((node, address) => members.AddressOf(node) != address || _seenAddresses.GetValueOrDefault(node).Address == address);
-        RemoveExpired(_temporaryPeers, until => until <= now);
-        RemoveExpired(_seenAddresses, seen => now - seen.At >= SeenAddressLifetimeTicks);
+        RemoveExpired(_temporaryPeers, until => until <= nowTick);
+        RemoveExpired(_seenAddresses, lastSeenAddress => nowTick - lastSeenAddress.At >= SeenAddressLifetimeTicks);
 
-        _nextPeers.Clear();
+        _nextPeerAddresses.Clear();
         foreach (NodeId peer in _temporaryPeers.Count == 0 ? _requiredPeers : [.. _requiredPeers, .. _temporaryPeers.Keys])
         {
-            string? current = AddressOf(peer);
-            string? address = current is not null && host.IsConnected(peer) ? current
-                : _seenAddresses.TryGetValue(peer, out (string Address, long At) seen) ? seen.Address
-                : _unverifiedAddresses.ContainsKey(peer) ? current
-                : members.AddressOf(peer) ?? current;
+            string? currentAddress = AddressOf(peer);
+            string? address = currentAddress is not null && host.IsConnected(peer) ? currentAddress
+                : _seenAddresses.TryGetValue(peer, out (string Address, long At) lastSeenAddress) ? lastSeenAddress.Address
+                : _unverifiedAddresses.ContainsKey(peer) ? currentAddress
+                : members.AddressOf(peer) ?? currentAddress;
             if (address is not null)
-                _nextPeers[peer] = address;
+                _nextPeerAddresses[peer] = address;
         }
 
         if (ownAddress.Length > 0)
-            _nextPeers.Add(self, ownAddress);
-        if (!HasChanged())
+            _nextPeerAddresses.Add(self, ownAddress);
+        if (!HavePeersChanged())
             return;
-        _peers = new(_nextPeers);
-        host.SetPeers(_peers);
+        _peerAddresses = new(_nextPeerAddresses);
+        host.SetPeers(_peerAddresses);
     }
 
-    private void UpdateRequiredPeers(Configuration members, bool connectsToAll, long now)
+    private void UpdateRequiredPeers(Configuration members, bool connectsToAll, long nowTick)
     {
-        if (ReferenceEquals(members, _requiredPeersSource.Members) && connectsToAll == _requiredPeersSource.TalksToAll)
+        if (ReferenceEquals(members, _requiredPeersCacheKey.Members) && connectsToAll == _requiredPeersCacheKey.ConnectsToAll)
             return;
         NodeId[] requiredPeers = [.. members.Members().Where(member => member != self && (connectsToAll || members.IsVoter(member)))];
-        foreach (NodeId removed in _requiredPeers.Except(requiredPeers).Where(host.IsConnected))
-            _temporaryPeers[removed] = now + RemovedMemberLingerTicks;
-        (_requiredPeers, _requiredPeersSource) = (requiredPeers, (members, connectsToAll));
+        foreach (NodeId removedPeer in _requiredPeers.Except(requiredPeers).Where(host.IsConnected))
+            _temporaryPeers[removedPeer] = nowTick + RemovedMemberLingerTicks;
+        (_requiredPeers, _requiredPeersCacheKey) = (requiredPeers, (members, connectsToAll));
     }
 
-    private bool HasChanged()
+    private bool HavePeersChanged()
     {
-        bool hasChanged = _nextPeers.Count != _peers.Count;
-        for (int index = 0; index < _nextPeers.Count && !hasChanged; index++)
+        bool hasChanged = _nextPeerAddresses.Count != _peerAddresses.Count;
+        for (int index = 0; index < _nextPeerAddresses.Count && !hasChanged; index++)
         {
-            hasChanged = _nextPeers.GetKeyAtIndex(index) != _peers.GetKeyAtIndex(index)
-                || _nextPeers.GetValueAtIndex(index) != _peers.GetValueAtIndex(index);
+            hasChanged = _nextPeerAddresses.GetKeyAtIndex(index) != _peerAddresses.GetKeyAtIndex(index)
+                || _nextPeerAddresses.GetValueAtIndex(index) != _peerAddresses.GetValueAtIndex(index);
         }
         return hasChanged;
     }

@@ -14,10 +14,10 @@ internal sealed class PeerContact(string address)
     public string Address { get; } = address;
 
     /// <summary>When discovery last returned this address, or <see cref="NeverTick"/> if the last complete discovery result omitted it.</summary>
-    public long DiscoveredAt { get; set; } = NeverTick;
+    public long DiscoveredAtTick { get; set; } = NeverTick;
 
     /// <summary>The node that a discovered replica has reported to be at this address, and when.</summary>
-    public (NodeId Node, long At) Referral { get; set; } = (NodeId.None, NeverTick);
+    public (NodeId Node, long At) ReportedNode { get; set; } = (NodeId.None, NeverTick);
 
     /// <summary>The process that last advertised this address as its own.</summary>
     public long AdvertiserRunId { get; set; }
@@ -35,12 +35,12 @@ internal sealed class PeerContact(string address)
     public bool IsLoadBalanced { get; private set; }
 
     /// <summary>When discovery last returned this address, or a node there last made contact.</summary>
-    public long LastSeenAt { get; set; } = NeverTick;
+    public long LastSeenAtTick { get; set; } = NeverTick;
 
     /// <summary>When a configuration or another node last mentioned this address.</summary>
-    public long MentionedAt { get; set; } = NeverTick;
+    public long MentionedAtTick { get; set; } = NeverTick;
 
-    public long ProbedAt { get; set; } = NeverTick;
+    public long ProbedAtTick { get; set; } = NeverTick;
 
     public bool IsProbing { get; set; }
 
@@ -75,5 +75,6 @@ internal sealed class PeerContact(string address)
 
     /// <summary>Forgets the results of earlier probes and look-ups.</summary>
     public void Reset() =>
-        (Response, ProbedAt, SuccessStreak, FailureStreak, DiscoveredAt, Referral) = (null, NeverTick, 0, 0, NeverTick, (NodeId.None, NeverTick));
+        (Response, ProbedAtTick, SuccessStreak, FailureStreak, DiscoveredAtTick, ReportedNode) =
+            (null, NeverTick, 0, 0, NeverTick, (NodeId.None, NeverTick));
 }

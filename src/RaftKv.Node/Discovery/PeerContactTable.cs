@@ -16,51 +16,51 @@ internal sealed class PeerContactTable
     private const int NatSuccessStreakMin = 3;
     private const int NatFailureStreakMin = 2;
 
-    private readonly SortedList<string, PeerContact> _byAddress = new(StringComparer.Ordinal);
+    private readonly SortedList<string, PeerContact> _contactsByAddress = new(StringComparer.Ordinal);
 
-    public IList<PeerContact> All => _byAddress.Values;
+    public IList<PeerContact> All => _contactsByAddress.Values;
 
-    public bool IsFull => _byAddress.Count >= CountMax;
+    public bool IsFull => _contactsByAddress.Count >= CountMax;
 
     /// <summary>When a new address was last added.</summary>
-    public long LastAddedAt { get; private set; }
+    public long LastAddedAtTick { get; private set; }
 
-    public PeerContact? Find(string address) => _byAddress.GetValueOrDefault(address);
+    public PeerContact? Find(string address) => _contactsByAddress.GetValueOrDefault(address);
 
     /// <summary>Records an address that is known first-hand: from discovery, or from the node at that address.</summary>
-    public PeerContact? RecordSeen(string address, long now)
+    public PeerContact? RecordSeen(string address, long nowTick)
     {
-        PeerContact? contact = RecordMention(address, now);
-        contact?.LastSeenAt = now;
+        PeerContact? contact = RecordMention(address, nowTick);
+        contact?.LastSeenAtTick = nowTick;
         return contact;
     }
 
     /// <summary>
     /// Records an address that a configuration or another node has mentioned. Such addresses are not passed on, so that dead ones expire.
     /// </summary>
-    public PeerContact? RecordMention(string address, long now)
+    public PeerContact? RecordMention(string address, long nowTick)
     {
-        if (!_byAddress.TryGetValue(address, out PeerContact? contact))
+        if (!_contactsByAddress.TryGetValue(address, out PeerContact? contact))
         {
             if (IsFull || address.Length == 0)
                 return null;
-            _byAddress.Add(address, contact = new PeerContact(address));
-            LastAddedAt = now;
+            _contactsByAddress.Add(address, contact = new PeerContact(address));
+            LastAddedAtTick = nowTick;
         }
 
-        contact.MentionedAt = now;
+        contact.MentionedAtTick = nowTick;
         return contact;
     }
 
     /// <summary>
     /// Records the address that a process advertises, and stops waiting for any unreachable address that the process advertised earlier.
     /// </summary>
-    public PeerContact? RecordAdvertised(PeerReport report, long now)
+    public PeerContact? RecordAdvertised(PeerReport report, long nowTick)
     {
-        foreach (PeerContact former in All.Where(
+        foreach (PeerContact formerContact in All.Where(
             entry => entry.AdvertiserRunId == report.RunId && entry.Address != report.Address && entry.FailureStreak > 0))
-            former.LastSeenAt = former.DiscoveredAt;
-        PeerContact? contact = RecordSeen(report.Address, now);
+            formerContact.LastSeenAtTick = formerContact.DiscoveredAtTick;
+        PeerContact? contact = RecordSeen(report.Address, nowTick);
         contact?.AdvertiserRunId = report.RunId;
         return contact;
     }
@@ -77,26 +77,29 @@ internal sealed class PeerContactTable
     /// </remarks>
     public long FindRunIdBehindNat(PeerContact contact) =>
         contact is { Response: { } response, SuccessStreak: >= NatSuccessStreakMin, IsLoadBalanced: false }
-            && Find(response.Address) is { } advertised
-        && (advertised.Response is { } other ? other.RunId != response.RunId : advertised.FailureStreak >= NatFailureStreakMin) ? response.RunId : 0;
+            && Find(response.Address) is { } advertisedContact
+        && (advertisedContact.Response is { } advertisedResponse
+            ? advertisedResponse.RunId != response.RunId
+            : advertisedContact.FailureStreak >= NatFailureStreakMin) ? response.RunId : 0;
 
     /// <summary>
     /// Returns the addresses that are known first-hand. This process's own address is omitted, because it may lead elsewhere from another machine.
     /// </summary>
-    public string[] SeenAddresses(long now, long ownRunId) =>
-        [.. All.Where(contact => now - contact.LastSeenAt < RetentionTicks && contact.Response?.RunId != ownRunId)
+    public string[] SeenAddresses(long nowTick, long ownRunId) =>
+        [.. All.Where(contact => nowTick - contact.LastSeenAtTick < RetentionTicks && contact.Response?.RunId != ownRunId)
             .Select(static contact => contact.Address)];
 
     /// <summary>Forgets stale addresses, unless the last response from another address lists them.</summary>
-    public void RemoveStale(long now, int mentionLifetimeTicks)
+    public void RemoveStale(long nowTick, int mentionLifetimeTicks)
     {
-        PeerContact[] stale =
+        PeerContact[] staleContacts =
             [.. All.Where(
-                contact => !contact.IsProbing && now - contact.LastSeenAt >= RetentionTicks && now - contact.MentionedAt >= mentionLifetimeTicks)];
-        foreach (PeerContact contact in stale)
+                contact => !contact.IsProbing && nowTick - contact.LastSeenAtTick >= RetentionTicks
+                    && nowTick - contact.MentionedAtTick >= mentionLifetimeTicks)];
+        foreach (PeerContact contact in staleContacts)
         {
             if (!All.Any(other => other != contact && other.Response?.KnownAddresses.Contains(contact.Address) == true))
-                _byAddress.Remove(contact.Address);
+                _contactsByAddress.Remove(contact.Address);
         }
     }
 }

@@ -27,16 +27,16 @@ internal sealed class PeerFinder
     private readonly IPeerFinderHost _host;
     private readonly PeerContactTable _contacts = new();
     private readonly Bootstrapper _bootstrapper;
-    private readonly PeerConnectionPlanner _connections;
+    private readonly PeerConnectionPlanner _connectionPlanner;
     private readonly MemberAdmissionController _admission;
-    private readonly WaitReasonReporter _waitReasons;
+    private readonly WaitReasonReporter _waitReasonReporter;
     private readonly DiscoveredReplicaTracker _discovery;
-    private readonly LocalAddressTracker _localAddress;
+    private readonly LocalAddressTracker _addressTracker;
     private long _nowTick;
-    private long _leaderSeenAt = PeerContact.NeverTick;
-    private long _leaderAddressValidAt;
+    private long _leaderSeenAtTick = PeerContact.NeverTick;
+    private long _leaderAddressValidAtTick;
     private string? _probedLeaderAddress;
-    private long? _firstLegacyProbeAt;
+    private long? _firstLegacyProbeTick;
     private bool _hasLoggedSkippedPeers;
 
     // The first node with a cluster that this node met while it was empty. After that, it neither bootstraps nor joins another cluster.
@@ -46,20 +46,20 @@ internal sealed class PeerFinder
 
     public PeerFinder(PeerFinderOptions options, IPeerFinderHost host, SplittableRandom random)
     {
-        (_options, _host, _localAddress) = (options, host, new LocalAddressTracker(options));
+        (_options, _host, _addressTracker) = (options, host, new LocalAddressTracker(options));
         _discovery = new DiscoveredReplicaTracker(options.RunId, host, _contacts);
         _bootstrapper = new Bootstrapper(options, host, _contacts, random);
-        _connections = new PeerConnectionPlanner(options.Self, host);
-        _admission = new MemberAdmissionController(options.Self, host, _connections);
-        _waitReasons = new WaitReasonReporter(host);
+        _connectionPlanner = new PeerConnectionPlanner(options.Self, host);
+        _admission = new MemberAdmissionController(options.Self, host, _connectionPlanner);
+        _waitReasonReporter = new WaitReasonReporter(host);
 
         // Restore the stored addresses. Those nodes may rely on this node's binding, so they must be probed before it switches to another proposal.
-        foreach (string address in HasCluster(host.Status) ? [] : options.StoredBinding?.KnownAddresses ?? [])
+        foreach (string address in HasCluster(host.Status) ? [] : options.StoredProposalBinding?.KnownAddresses ?? [])
             _contacts.RecordSeen(address, _nowTick);
     }
 
     /// <inheritdoc cref="WaitReasonReporter.CurrentReason"/>
-    public string WaitReason => _waitReasons.CurrentReason;
+    public string WaitReason => _waitReasonReporter.CurrentReason;
 
     public void Tick()
     {
@@ -77,11 +77,11 @@ internal sealed class PeerFinder
     /// <param name="failure">Why the list may be incomplete. Empty if nothing failed.</param>
     public void OnLookupCompleted(IReadOnlyList<string> addresses, string failure)
     {
-        bool wasIncomplete = _discovery.FailureReason.Length > 0;
+        bool hadLookupFailure = _discovery.FailureReason.Length > 0;
         _discovery.OnLookupCompleted(addresses, failure, _nowTick);
 
         // An empty node objects to a bootstrap while its discovery is incomplete. Tell the others now that it no longer does.
-        foreach (PeerContact contact in wasIncomplete && _discovery.FailureReason.Length == 0 && !HasCluster(_host.Status) ? _contacts.All : [])
+        foreach (PeerContact contact in hadLookupFailure && _discovery.FailureReason.Length == 0 && !HasCluster(_host.Status) ? _contacts.All : [])
             contact.IsProbeDue = true;
         Step();
     }
@@ -93,7 +93,7 @@ internal sealed class PeerFinder
     public PeerReport RespondToProbe(PeerReport request, string ownAddress)
     {
         if (request.RunId == _options.RunId)
-            _localAddress.RecordLocalAddress(ownAddress, isToSelf: true);
+            _addressTracker.RecordLocalAddress(ownAddress, isToSelf: true);
         else
             HandleProbe(request, ownAddress);
         Step();
@@ -110,7 +110,7 @@ internal sealed class PeerFinder
         PeerContact contact = _contacts.Find(address)!;
         contact.RecordResponse(report);
         contact.IsDiscovered = _discovery.IsDiscovered(report.Node, address, _nowTick) || IsPeerDuringOutage(address);
-        _localAddress.RecordLocalAddress(ownAddress, isToSelf: report.RunId == _options.RunId);
+        _addressTracker.RecordLocalAddress(ownAddress, isToSelf: report.RunId == _options.RunId);
         if (report.RunId != _options.RunId)
             HandleResponse(contact, report);
         Step();
@@ -127,10 +127,10 @@ internal sealed class PeerFinder
             return;
 
         // A node with a member's ID may be a copy of that member, unless it is at the member's known address.
-        bool isUnverified = _connections.IsUnverified(node) || status.Configuration.AddressOf(node) != address;
+        bool isUnverified = _connectionPlanner.IsUnverified(node) || status.Configuration.AddressOf(node) != address;
         if (status.Configuration.IsMember(node) && isUnverified && !_discovery.IsDiscovered(node, address, _nowTick))
             return;
-        _connections.AddTemporaryPeer(node, address, _nowTick);
+        _connectionPlanner.AddTemporaryPeer(node, address, _nowTick);
         Step();
     }
 
@@ -147,17 +147,17 @@ internal sealed class PeerFinder
 
         // A follower also needs an outgoing connection to its leader. Otherwise its responses may be going to the leader's old address.
         if (status.Role == Role.Leader || _host.IsConnected(status.Leader))
-            (_leaderSeenAt, _joinTarget) = (_nowTick, NodeId.None);
+            (_leaderSeenAtTick, _joinTarget) = (_nowTick, NodeId.None);
 
-        if (_connections.UnverifiedAddresses.Count > 0)
+        if (_connectionPlanner.UnverifiedAddresses.Count > 0)
             VerifyAddresses(status);
-        _connections.Update(status, _localAddress.BestAddress, _nowTick);
-        _admission.Step(status, status.Peers.Count == 0 ? _localAddress.BestAddress : _localAddress.ConfirmedAddress, _nowTick);
+        _connectionPlanner.Update(status, _addressTracker.BestAddress, _nowTick);
+        _admission.Step(status, status.Peers.Count == 0 ? _addressTracker.BestAddress : _addressTracker.ConfirmedAddress, _nowTick);
         LogSkippedPeers();
-        bool needsLeader = _nowTick - _leaderSeenAt >= ElectionGraceTicks;
-        _waitReasons.Update(needsLeader && !_isStopping ? SearchForLeader(status) : "", _nowTick);
+        bool needsLeader = _nowTick - _leaderSeenAtTick >= ElectionGraceTicks;
+        _waitReasonReporter.Update(needsLeader && !_isStopping ? SearchForLeader(status) : "", _nowTick);
         PeerContact? movedLeader = FindMovedLeader(status);
-        if (!_isStopping && (needsLeader || status.Role == Role.Leader || movedLeader is not null || _connections.SkippedPeers.Any()))
+        if (!_isStopping && (needsLeader || status.Role == Role.Leader || movedLeader is not null || _connectionPlanner.SkippedPeers.Any()))
             SendDueProbes(status, needsLeader, movedLeader);
         else
             ResetContacts();
@@ -167,10 +167,10 @@ internal sealed class PeerFinder
     // followers may have connected without probing.
     private PeerContact? FindMovedLeader(RaftStatus status)
     {
-        string? address = status.Leader == _options.Self ? null : _connections.AddressOf(status.Leader);
+        string? address = status.Leader == _options.Self ? null : _connectionPlanner.AddressOf(status.Leader);
         if (address is null || address == _probedLeaderAddress || (status.Configuration.AddressOf(status.Leader) ?? address) == address)
-            _leaderAddressValidAt = _nowTick;
-        return _nowTick - _leaderAddressValidAt >= ConnectedProbeIntervalTicks ? _contacts.RecordMention(address!, _nowTick) : null;
+            _leaderAddressValidAtTick = _nowTick;
+        return _nowTick - _leaderAddressValidAtTick >= ConnectedProbeIntervalTicks ? _contacts.RecordMention(address!, _nowTick) : null;
     }
 
     private void VerifyAddresses(RaftStatus status)
@@ -178,12 +178,12 @@ internal sealed class PeerFinder
         // A process that responds at its configured address was not started from a copied data directory. So it may trust the addresses of its
         // peers while discovery is down.
         bool isAtRecordedAddress = _contacts.Find(status.Configuration.AddressOf(_options.Self) ?? "")?.Response?.RunId == _options.RunId;
-        _connections.MarkVerifiedWhere(
+        _connectionPlanner.MarkVerifiedWhere(
             (node, address) => _discovery.IsDiscovered(node, address, _nowTick) || (isAtRecordedAddress && _discovery.IsDiscoveryDown(_nowTick)));
     }
 
     private bool HasCluster(RaftStatus status) =>
-        status.Last.Index > LogIndex.Zero || !status.Configuration.Voters.IsEmpty || _leaderSeenAt != PeerContact.NeverTick
+        status.Last.Index > LogIndex.Zero || !status.Configuration.Voters.IsEmpty || _leaderSeenAtTick != PeerContact.NeverTick
             || status.Leader != NodeId.None
         || _host.IsRepairing || _bootstrapper.HasBootstrapped;
 
@@ -205,37 +205,38 @@ internal sealed class PeerFinder
         && ((other.ClusterIdentity == ClusterIdentityOf(status) && (other.ClusterIdentity != 0 || _firstClusterReport is not null))
             || status.Configuration.IncarnationOf(other.Node) == other.Incarnation);
 
-    private static bool HasChanged(PeerReport report, PeerReport? known) => known is null || report.RunId != known.RunId
-        || report.HasCluster != known.HasCluster
-        || report.Proposal?.Identity != known.Proposal?.Identity || report.Leader != known.Leader
-        || report.BootstrapObjection != known.BootstrapObjection;
+    private static bool HasChanged(PeerReport report, PeerReport? previousReport) => previousReport is null || report.RunId != previousReport.RunId
+        || report.HasCluster != previousReport.HasCluster
+        || report.BootstrapProposal?.Identity != previousReport.BootstrapProposal?.Identity || report.Leader != previousReport.Leader
+        || report.BootstrapObjection != previousReport.BootstrapObjection;
 
     private PeerReport BuildReport(RaftStatus status)
     {
         bool hasCluster = HasCluster(status);
-        long cluster = hasCluster ? ClusterIdentityOf(status) : 0;
+        long clusterIdentity = hasCluster ? ClusterIdentityOf(status) : 0;
 
         // Relay a proposal that another node has already bootstrapped with. Its other initial members might otherwise never learn of it, and this
         // node blocks every other proposal.
-        Configuration? startedProposal = hasCluster ? null : _firstClusterReport?.Proposal;
+        Configuration? startedProposal = hasCluster ? null : _firstClusterReport?.BootstrapProposal;
         return new PeerReport
         {
             Node = _options.Self,
             Incarnation = _host.Incarnation,
             RunId = _options.RunId,
-            Formats = _options.Formats,
-            Address = _localAddress.AdvertisedAddress,
+            SupportedFormats = _options.SupportedFormats,
+            Address = _addressTracker.AdvertisedAddress,
             HasCluster = hasCluster,
-            ClusterIdentity = cluster,
+            ClusterIdentity = clusterIdentity,
             LastLogPosition = status.Last,
             Leader = status.Leader,
-            LeaderAddress = status.Leader == _options.Self ? "" : _connections.AddressOf(status.Leader) ?? "",
+            LeaderAddress = status.Leader == _options.Self ? "" : _connectionPlanner.AddressOf(status.Leader) ?? "",
             JoinTarget = _isStopping ? NodeId.None : _joinTarget,
             MayBootstrap = _options.MayBootstrap,
             Zone = _options.Zone,
-            Ordinal = _options.Ordinal,
+            PodOrdinal = _options.PodOrdinal,
             BootstrapObjection = hasCluster ? "" : GetBootstrapObjection(),
-            Proposal = startedProposal ?? (!hasCluster || _bootstrapper.BoundProposal?.Identity == cluster ? _bootstrapper.BoundProposal : null),
+            BootstrapProposal = startedProposal
+                ?? (!hasCluster || _bootstrapper.BoundProposal?.Identity == clusterIdentity ? _bootstrapper.BoundProposal : null),
             IsProposalStarted = startedProposal is not null,
             KnownAddresses = hasCluster ? [] : _contacts.SeenAddresses(_nowTick, _options.RunId),
         };
@@ -244,20 +245,21 @@ internal sealed class PeerFinder
     private string GetBootstrapObjection() => _firstClusterReport is not null
         ? $"it has seen one at {_firstClusterReport.Address}, and waits for that cluster until it is restarted"
         : _contacts.IsFull ? $"it knows more than {PeerContactTable.CountMax} addresses"
-        : _contacts.All.FirstOrDefault(static contact => contact.Response is { HasCluster: true }) is { } foreign
-            ? $"a cluster exists at {foreign.Address}, which it does not join because its own discovery (Peers) does not lead there"
+        : _contacts.All.FirstOrDefault(static contact => contact.Response is { HasCluster: true }) is { } foreignContact
+            ? $"a cluster exists at {foreignContact.Address}, which it does not join because its own discovery (Peers) does not lead there"
         : _discovery.FailureReason;
 
     // While discovery is down, keep using the addresses of current peers, so that an existing cluster survives the outage.
-    private bool IsPeerDuringOutage(string address) => _connections.HasPeerAt(address) && _discovery.IsDiscoveryDown(_nowTick);
+    private bool IsPeerDuringOutage(string address) => _connectionPlanner.HasPeerAt(address) && _discovery.IsDiscoveryDown(_nowTick);
 
     // An incoming probe can only make this node probe the sender, and delay a bootstrap until the sender has responded.
     private void HandleProbe(PeerReport request, string ownAddress)
     {
-        _localAddress.OnProbeReceived(request.Route, ownAddress);
+        _addressTracker.OnProbeReceived(request.Route, ownAddress);
         RaftStatus status = _host.Status;
-        (bool isEmpty, bool isDiscovered) = (!HasCluster(status), _discovery.IsDiscovered(request, _nowTick));
-        bool isRelevant = isDiscovered || (isEmpty && !request.HasCluster) || (request.Route?.IsDiscovered ?? (!isEmpty || IsLegacyProbeRecent()));
+        (bool hasNoCluster, bool isDiscovered) = (!HasCluster(status), _discovery.IsDiscovered(request, _nowTick));
+        bool isRelevant = isDiscovered || (hasNoCluster && !request.HasCluster)
+            || (request.Route?.IsDiscovered ?? (!hasNoCluster || IsLegacyProbeRecent()));
         if ((isRelevant ? _contacts.RecordAdvertised(request, _nowTick) : _contacts.Find(request.Address)) is { } contact)
         {
             bool requestsJoin = request.JoinTarget == _options.Self && !status.Configuration.IsMember(request.Node);
@@ -266,34 +268,35 @@ internal sealed class PeerFinder
                 contact.Response = null;
         }
 
-        if (isEmpty)
-            HandleReportWhileEmpty(request, isDiscovered: false, status);
+        if (hasNoCluster)
+            HandleReportWithoutCluster(request, isDiscovered: false, status);
         if (isDiscovered || request.Route is { IsDiscovered: true })
             ReportConflict(request, status);
     }
 
     // Release 4ad1ca47 does not say why it probes, and keeps probing any address that once responded. Its probes therefore count only for a limited
     // time, so that they cannot delay a bootstrap forever.
-    private bool IsLegacyProbeRecent() => _nowTick - (_firstLegacyProbeAt ??= _nowTick) < PeerContactTable.RetentionTicks;
+    private bool IsLegacyProbeRecent() => _nowTick - (_firstLegacyProbeTick ??= _nowTick) < PeerContactTable.RetentionTicks;
 
     private void HandleResponse(PeerContact contact, PeerReport report)
     {
         RaftStatus status = _host.Status;
-        bool isEmpty = !HasCluster(status);
-        _localAddress.Invalidate(contact.Address);
+        bool hasNoCluster = !HasCluster(status);
+        _addressTracker.Invalidate(contact.Address);
         if (report.Node == status.Leader)
             _probedLeaderAddress = contact.Address;
-        if (contact.IsDiscovered || (isEmpty && !report.HasCluster))
+        if (contact.IsDiscovered || (hasNoCluster && !report.HasCluster))
         {
             // Probe the advertised address too. If this node has reached itself there, that earlier response is enough.
-            contact.LastSeenAt = isEmpty ? _nowTick : contact.LastSeenAt;
-            PeerContact? advertised = isEmpty || report.Address != contact.Address ? _contacts.RecordAdvertised(report, _nowTick) : null;
-            advertised?.IsProbeDue |= advertised.Response is { } former && former.RunId != report.RunId && former.RunId != _options.RunId
+            contact.LastSeenAtTick = hasNoCluster ? _nowTick : contact.LastSeenAtTick;
+            PeerContact? advertisedContact = hasNoCluster || report.Address != contact.Address ? _contacts.RecordAdvertised(report, _nowTick) : null;
+            advertisedContact?.IsProbeDue |= advertisedContact.Response is { } previousResponse && previousResponse.RunId != report.RunId
+                && previousResponse.RunId != _options.RunId
                 && contact.SuccessStreak == 1;
         }
 
-        if (isEmpty)
-            HandleReportWhileEmpty(report, contact.IsDiscovered, status);
+        if (hasNoCluster)
+            HandleReportWithoutCluster(report, contact.IsDiscovered, status);
         if (IsOtherCluster(report, status) || report.Node == _options.Self)
         {
             if (contact.IsDiscovered)
@@ -309,14 +312,14 @@ internal sealed class PeerFinder
             _discovery.RecordReferral(report.Leader, report.LeaderAddress, _nowTick);
     }
 
-    private void HandleReportWhileEmpty(PeerReport other, bool isDiscovered, RaftStatus status)
+    private void HandleReportWithoutCluster(PeerReport other, bool isDiscovered, RaftStatus status)
     {
         foreach (string address in other.KnownAddresses)
             _contacts.RecordMention(address, _nowTick);
         if (other.HasCluster && (isDiscovered || other.ClusterIdentity == _bootstrapper.BoundProposal?.Identity)
             && _firstClusterReport is not { ClusterIdentity: not 0 })
             _firstClusterReport = other;
-        if ((other.HasCluster || other.IsProposalStarted) && other.Proposal is { } startedProposal
+        if ((other.HasCluster || other.IsProposalStarted) && other.BootstrapProposal is { } startedProposal
             && (ClusterIdentityOf(status) == 0 || ClusterIdentityOf(status) == startedProposal.Identity))
         {
             _bootstrapper.OnPeerBootstrapped(BuildReport(status), startedProposal);
@@ -333,7 +336,7 @@ internal sealed class PeerFinder
             ? other.Leader != other.Node && (other.Route?.IsDiscovered ?? contact.IsDiscovered)
             : contact.IsDiscovered || other.Route is { IsDiscovered: true, IsSenderUnlisted: true };
         if (isSameDeployment)
-            _connections.RecordSeen(other.Node, other.Address, _nowTick);
+            _connectionPlanner.RecordSeen(other.Node, other.Address, _nowTick);
         bool isCompatible = !other.HasCluster || other.ClusterIdentity == ClusterIdentityOf(status);
         if (isLeader && other.JoinTarget == _options.Self && isCompatible && !status.Configuration.IsMember(other.Node))
             _admission.RecordJoinRequest(other, _nowTick);
@@ -343,9 +346,9 @@ internal sealed class PeerFinder
     {
         if (IsOtherCluster(other, status))
             _host.ReportClusterMismatch(
-                HasCluster(status) ? BuildReport(status) with { Address = _localAddress.BestAddress } : _firstClusterReport!, other);
+                HasCluster(status) ? BuildReport(status) with { Address = _addressTracker.BestAddress } : _firstClusterReport!, other);
         else if (IdentityConflictDetector.AreDuplicates((other.Node, other.RunId), (_options.Self, _options.RunId)))
-            _host.ReportDuplicate(other);
+            _host.ReportDuplicateNodeId(other);
     }
 
     // Logged once, after discovery has responded and its addresses have had time to respond.
@@ -354,60 +357,63 @@ internal sealed class PeerFinder
         if (_hasLoggedSkippedPeers || _discovery.FailureReason.Length > 0 || _nowTick < LookupIntervalTicks)
             return;
         _hasLoggedSkippedPeers = true;
-        if (_connections.UnverifiedAddresses.Count > 0)
-            _host.Log(DiscoveryLogKind.Decided, WaitReasonReporter.DescribeSkippedPeers(_connections.UnverifiedAddresses));
+        if (_connectionPlanner.UnverifiedAddresses.Count > 0)
+            _host.Log(DiscoveryLogKind.Decision, WaitReasonReporter.DescribeSkippedPeers(_connectionPlanner.UnverifiedAddresses));
     }
 
     // Returns a description of what the node is waiting for.
     private string SearchForLeader(RaftStatus status)
     {
-        PeerReport self = BuildReport(status) with { Address = _localAddress.BestAddress };
-        if (!self.HasCluster && _firstClusterReport is null)
-            return _bootstrapper.Step(self, _nowTick);
+        PeerReport localReport = BuildReport(status) with { Address = _addressTracker.BestAddress };
+        if (!localReport.HasCluster && _firstClusterReport is null)
+            return _bootstrapper.Step(localReport, _nowTick);
 
         foreach (NodeId member in status.Configuration.Members())
         {
             if (member == _options.Self
                 ? _discovery.IsDiscoveryDown(_nowTick)
-                : status.Configuration.IsVoter(member) && !_connections.IsUnverified(member))
+                : status.Configuration.IsVoter(member) && !_connectionPlanner.IsUnverified(member))
                 _contacts.RecordMention(status.Configuration.AddressOf(member) ?? "", _nowTick);
         }
 
         PeerReport[] reports =
         [
             .. _contacts.All.Where(contact => contact.Response is { } report
-                && (contact.IsDiscovered || (self.HasCluster && _connections.AddressOf(report.Node) == contact.Address)))
+                && (contact.IsDiscovered || (localReport.HasCluster && _connectionPlanner.AddressOf(report.Node) == contact.Address)))
                 .Select(static contact => contact.Response!),
         ];
-        PeerReport[] nodes = [.. reports.Where(report => report.Node != self.Node && IsSameCluster(report, status))];
-        if (!self.HasCluster && reports.Any(report => IsOtherCluster(report, status)))
+        PeerReport[] sameClusterReports = [.. reports.Where(report => report.Node != localReport.Node && IsSameCluster(report, status))];
+        if (!localReport.HasCluster && reports.Any(report => IsOtherCluster(report, status)))
         {
             _joinTarget = NodeId.None;
             return "Discovery leads to two different clusters, so it joins neither.";
         }
 
-        PeerReport? leader = nodes.Where(static node => node.Leader == node.Node).MaxBy(static node => node.LastLogPosition);
+        PeerReport? leader = sameClusterReports.Where(static node => node.Leader == node.Node).MaxBy(static node => node.LastLogPosition);
         RequestJoin(leader, status);
-        if (leader is not null && !leader.Formats.Overlaps(_options.Formats))
-            return $"The leader at {leader.Address} supports log format {leader.Formats}, but this build supports {_options.Formats}.";
-        if (self.HasCluster)
+        if (leader is not null && !leader.SupportedFormats.Overlaps(_options.SupportedFormats))
+            return $"The leader at {leader.Address} supports log format {leader.SupportedFormats}, "
+                + $"but this build supports {_options.SupportedFormats}.";
+        if (localReport.HasCluster)
         {
             return string.Join(
-                ' ', TroubleshootingHints(nodes).Prepend(_waitReasons.DescribeNoLeader(status.Configuration, [self, .. nodes], _nowTick)));
+                ' ', TroubleshootingHints(sameClusterReports).Prepend(
+                    _waitReasonReporter.DescribeNoLeader(status.Configuration, [localReport, .. sameClusterReports], _nowTick)));
         }
         return leader is not null
             ? $"It waits to be added by the leader, {PeerFormatter.FormatMember(leader.Node, leader.Address)}. "
-                + $"{WaitReasonReporter.AddressAdvice(self)}"
-            : nodes.Length > 0 ? $"It waits for the cluster at {PeerFormatter.FormatList(nodes, static node => node.Address)} to elect a leader."
-            : WaitReasonReporter.DescribeObjection(self);
+                + $"{WaitReasonReporter.AddressAdvice(localReport)}"
+            : sameClusterReports.Length > 0
+                ? $"It waits for the cluster at {PeerFormatter.FormatList(sameClusterReports, static node => node.Address)} to elect a leader."
+            : WaitReasonReporter.DescribeObjection(localReport);
     }
 
-    private IEnumerable<string> TroubleshootingHints(PeerReport[] nodes)
+    private IEnumerable<string> TroubleshootingHints(PeerReport[] sameClusterReports)
     {
-        if (nodes.FirstOrDefault(node => !_contacts.IsReachable(node)) is { } unreachable)
-            yield return WaitReasonReporter.DescribeUnreachable(unreachable);
-        if (_connections.SkippedPeers.Any())
-            yield return WaitReasonReporter.DescribeSkippedPeers([.. _connections.SkippedPeers]);
+        if (sameClusterReports.FirstOrDefault(node => !_contacts.IsReachable(node)) is { } unreachableNode)
+            yield return WaitReasonReporter.DescribeUnreachable(unreachableNode);
+        if (_connectionPlanner.SkippedPeers.Any())
+            yield return WaitReasonReporter.DescribeSkippedPeers([.. _connectionPlanner.SkippedPeers]);
         if (_discovery.FailureReason.Length > 0)
             yield return $"Discovery is incomplete: {_discovery.FailureReason}.";
     }
@@ -421,7 +427,7 @@ internal sealed class PeerFinder
             contact.IsProbeDue = true;
         if (!status.Configuration.IsMember(_options.Self))
         {
-            _host.Log(DiscoveryLogKind.Decided,
+            _host.Log(DiscoveryLogKind.Decision,
                 $"Requesting to join the cluster whose leader is {PeerFormatter.FormatMember(leader.Node, leader.Address)}.");
         }
     }
@@ -434,7 +440,7 @@ internal sealed class PeerFinder
         {
             if (contact.IsProbing || !(needsLeader || contact == movedLeader ? ShouldProbe(contact) : ShouldProbeWithLeader(contact, status)))
                 continue;
-            (contact.IsProbing, contact.IsProbeDue, contact.ProbedAt, contact.BindingCountAtProbe) =
+            (contact.IsProbing, contact.IsProbeDue, contact.ProbedAtTick, contact.BindingCountAtProbe) =
                 (true, false, _nowTick, _bootstrapper.BindingCount);
             ProbeRoute route = new(_discovery.IsDiscovered(null, contact.Address, _nowTick) || IsPeerDuringOutage(contact.Address))
             {
@@ -451,8 +457,8 @@ internal sealed class PeerFinder
 
     private bool ShouldProbe(PeerContact contact)
     {
-        bool isKnown = IsSelf(contact) || _connections.IsConnectedAt(contact.Address);
-        return contact.IsProbeDue || _nowTick - contact.ProbedAt >= (isKnown ? ConnectedProbeIntervalTicks : ProbeIntervalTicks);
+        bool isSelfOrConnected = IsSelf(contact) || _connectionPlanner.IsConnectedAt(contact.Address);
+        return contact.IsProbeDue || _nowTick - contact.ProbedAtTick >= (isSelfOrConnected ? ConnectedProbeIntervalTicks : ProbeIntervalTicks);
     }
 
     // A follower probes only addresses that belong to no member, such as a load balancer's.
@@ -460,10 +466,10 @@ internal sealed class PeerFinder
     {
         if (status.Role != Role.Leader && status.Configuration.Addresses.ToArray().Any(member => member.Address == contact.Address))
             return false;
-        int interval = IsSelf(contact) ? PeerContactTable.RetentionTicks : LeaderProbeIntervalTicks;
+        int intervalTicks = IsSelf(contact) ? PeerContactTable.RetentionTicks : LeaderProbeIntervalTicks;
         return contact.IsProbeDue
-            || (_nowTick - contact.ProbedAt >= interval && _nowTick - contact.LastSeenAt <= LeaderProbeIntervalTicks
-                && !_connections.IsConnectedAt(contact.Address));
+            || (_nowTick - contact.ProbedAtTick >= intervalTicks && _nowTick - contact.LastSeenAtTick <= LeaderProbeIntervalTicks
+                && !_connectionPlanner.IsConnectedAt(contact.Address));
     }
 
     // Forgets all probe results when probing stops. They would be stale by the time that this node loses its leader and needs them.

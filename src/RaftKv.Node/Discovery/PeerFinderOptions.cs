@@ -20,10 +20,10 @@ internal sealed class PeerFinderOptions
 
     public string? Zone { get; init; }
 
-    /// <inheritdoc cref="Driver.NodeDriverOptions.Ordinal"/>
-    public int? Ordinal { get; init; }
+    /// <inheritdoc cref="Driver.NodeDriverOptions.PodOrdinal"/>
+    public int? PodOrdinal { get; init; }
 
-    public required LogFormatRange Formats { get; init; }
+    public required LogFormatRange SupportedFormats { get; init; }
 
     /// <summary>Whether a new cluster starts with the newest command format that all initial members support, instead of the oldest.</summary>
     public required bool ActivatesFormats { get; init; }
@@ -34,6 +34,6 @@ internal sealed class PeerFinderOptions
     /// <summary>Whether the user configured <see cref="Address"/> explicitly. Nothing overrides it then.</summary>
     public bool IsAddressConfigured { get; init; }
 
-    /// <summary>The last report passed to <see cref="IPeerFinderHost.PersistBinding"/> in any run, or null.</summary>
-    public PeerReport? StoredBinding { get; init; }
+    /// <summary>The last report passed to <see cref="IPeerFinderHost.PersistProposalBinding"/> in any run, or null.</summary>
+    public PeerReport? StoredProposalBinding { get; init; }
 }

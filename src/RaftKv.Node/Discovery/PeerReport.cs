@@ -14,7 +14,7 @@ internal sealed record PeerReport
     /// <summary>A random number for each process. It distinguishes a node's own response from that of a copy of its directory.</summary>
     public required long RunId { get; init; }
 
-    public required LogFormatRange Formats { get; init; }
+    public required LogFormatRange SupportedFormats { get; init; }
 
     /// <summary>The node's address. May be empty until the connection that carries the report determines the local address.</summary>
     public string Address { get; init; } = "";
@@ -42,11 +42,11 @@ internal sealed record PeerReport
     public string BootstrapObjection { get; init; } = "";
 
     /// <summary>The bootstrap proposal that the node is durably bound to, as the first entry of the future log. Null if there is none.</summary>
-    public Configuration? Proposal { get; init; }
+    public Configuration? BootstrapProposal { get; init; }
 
     /// <summary>
-    /// For an empty node: whether <see cref="Proposal"/> is not its own binding, but a proposal that an initial member has already bootstrapped with.
-    /// That member may be gone.
+    /// For an empty node: whether <see cref="BootstrapProposal"/> is not its own binding, but a proposal that an initial member has already
+    /// bootstrapped with. That member may be gone.
     /// </summary>
     public bool IsProposalStarted { get; init; }
 
@@ -59,8 +59,8 @@ internal sealed record PeerReport
     /// <summary>The node's zone, or null. Like the ordinal, it is sent only together with <see cref="Route"/>.</summary>
     public string? Zone { get; init; }
 
-    /// <inheritdoc cref="Driver.NodeDriverOptions.Ordinal"/>
-    public int? Ordinal { get; init; }
+    /// <inheritdoc cref="Driver.NodeDriverOptions.PodOrdinal"/>
+    public int? PodOrdinal { get; init; }
 
     /// <summary>Whether a configuration has this node, with this incarnation, as a voter.</summary>
     public bool IsVoterIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Incarnation;

@@ -14,21 +14,21 @@ internal static class PeerReportCodec
     private const byte MayBootstrapFlag = 2;
     private const byte ProposalStartedFlag = 4;
     private const byte DiscoveredFlag = 1;
-    private const byte UnlistedFlag = 2;
+    private const byte SenderUnlistedFlag = 2;
 
     public static byte[] Encode(PeerReport report)
     {
         using MemoryStream bytes = new();
         using BinaryWriter writer = new(bytes, Encoding.UTF8);
-        ReadOnlySpan<long> numbers =
+        ReadOnlySpan<long> int64Fields =
         [
             report.Node.Value, report.Incarnation, report.RunId, report.ClusterIdentity, report.LastLogPosition.Term.Value,
             report.LastLogPosition.Index.Value, report.Leader.Value,
             report.JoinTarget.Value,
         ];
-        foreach (long number in numbers)
+        foreach (long number in int64Fields)
             writer.Write(number);
-        foreach (LogFormat format in new[] { report.Formats.Min, report.Formats.Max })
+        foreach (LogFormat format in new[] { report.SupportedFormats.Min, report.SupportedFormats.Max })
         {
             writer.Write((ushort)format.Library);
             writer.Write((ushort)format.Machine);
@@ -37,7 +37,7 @@ internal static class PeerReportCodec
         writer.Write((byte)((report.HasCluster ? HasClusterFlag : 0) | (report.MayBootstrap ? MayBootstrapFlag : 0) | (report.IsProposalStarted
             ? ProposalStartedFlag
             : 0)));
-        WriteField(writer, report.Proposal is null ? [] : ConfigurationCodec.Encode(report.Proposal));
+        WriteField(writer, report.BootstrapProposal is null ? [] : ConfigurationCodec.Encode(report.BootstrapProposal));
         WriteField(writer, Encoding.UTF8.GetBytes(report.Address));
         WriteField(writer, Encoding.UTF8.GetBytes(report.LeaderAddress));
         WriteField(writer, Encoding.UTF8.GetBytes(report.BootstrapObjection));
@@ -46,11 +46,11 @@ internal static class PeerReportCodec
             WriteField(writer, Encoding.UTF8.GetBytes(address));
         if (report.Route is { } route)
         {
-            writer.Write((byte)((route.IsDiscovered ? DiscoveredFlag : 0) | (route.IsSenderUnlisted ? UnlistedFlag : 0)));
+            writer.Write((byte)((route.IsDiscovered ? DiscoveredFlag : 0) | (route.IsSenderUnlisted ? SenderUnlistedFlag : 0)));
             writer.Write(route.RunIdBehindNat);
             WriteField(writer, Encoding.UTF8.GetBytes(route.DialedAddress));
             WriteField(writer, Encoding.UTF8.GetBytes(report.Zone ?? ""));
-            writer.Write(report.Ordinal ?? -1);
+            writer.Write(report.PodOrdinal ?? -1);
         }
 
         return bytes.ToArray();
@@ -72,37 +72,37 @@ internal static class PeerReportCodec
 
     private static PeerReport? Read(BinaryReader reader)
     {
-        long[] numbers = [.. Enumerable.Range(0, 8).Select(_ => reader.ReadInt64())];
+        long[] int64Fields = [.. Enumerable.Range(0, 8).Select(_ => reader.ReadInt64())];
         LogFormatRange formats = new(new(reader.ReadUInt16(), reader.ReadUInt16()), new(reader.ReadUInt16(), reader.ReadUInt16()));
         byte flags = reader.ReadByte();
         Configuration? proposal = null;
-        if (numbers[4..].Any(static number => number < 0)
-            || (ReadBytes(reader) is { Length: > 0 } encoded && !ConfigurationCodec.TryDecode(encoded, out proposal)))
+        if (int64Fields[4..].Any(static number => number < 0)
+            || (ReadBytes(reader) is { Length: > 0 } encodedProposal && !ConfigurationCodec.TryDecode(encodedProposal, out proposal)))
         {
             return null;
         }
 
         return new PeerReport
         {
-            Node = new NodeId(numbers[0]),
-            Incarnation = numbers[1],
-            RunId = numbers[2],
-            ClusterIdentity = numbers[3],
-            LastLogPosition = new LogPosition(new Term(numbers[4]), new LogIndex(numbers[5])),
-            Leader = new NodeId(numbers[6]),
-            JoinTarget = new NodeId(numbers[7]),
-            Formats = formats,
+            Node = new NodeId(int64Fields[0]),
+            Incarnation = int64Fields[1],
+            RunId = int64Fields[2],
+            ClusterIdentity = int64Fields[3],
+            LastLogPosition = new LogPosition(new Term(int64Fields[4]), new LogIndex(int64Fields[5])),
+            Leader = new NodeId(int64Fields[6]),
+            JoinTarget = new NodeId(int64Fields[7]),
+            SupportedFormats = formats,
             HasCluster = (flags & HasClusterFlag) != 0,
             MayBootstrap = (flags & MayBootstrapFlag) != 0,
             IsProposalStarted = (flags & ProposalStartedFlag) != 0,
-            Proposal = proposal,
+            BootstrapProposal = proposal,
             Address = ReadText(reader),
             LeaderAddress = ReadText(reader),
             BootstrapObjection = ReadText(reader),
             KnownAddresses = [.. Enumerable.Range(0, reader.ReadUInt16()).Select(_ => ReadText(reader))],
             Route = HasMore(reader) ? ReadRoute(reader) : null,
             Zone = HasMore(reader) && ReadText(reader) is { Length: > 0 } zone ? zone : null,
-            Ordinal = HasMore(reader) && reader.ReadInt32() is >= 0 and var ordinal ? ordinal : null,
+            PodOrdinal = HasMore(reader) && reader.ReadInt32() is >= 0 and var ordinal ? ordinal : null,
         };
     }
 
@@ -113,14 +113,15 @@ internal static class PeerReportCodec
         byte flags = reader.ReadByte();
         return new ProbeRoute((flags & DiscoveredFlag) != 0)
         {
-            IsSenderUnlisted = (flags & UnlistedFlag) != 0,
+            IsSenderUnlisted = (flags & SenderUnlistedFlag) != 0,
             RunIdBehindNat = reader.ReadInt64(),
             DialedAddress = ReadText(reader),
         };
     }
 
     private static bool IsValid(PeerReport report) =>
-        report.Node.Value > 0 && report.Formats.IsValid && report.Proposal is not { Identity: 0 } && report.KnownAddresses.All(IsAddress)
+        report.Node.Value > 0 && report.SupportedFormats.IsValid && report.BootstrapProposal is not { Identity: 0 }
+            && report.KnownAddresses.All(IsAddress)
         && (report.Address.Length == 0 || IsAddress(report.Address)) && (report.LeaderAddress.Length == 0 || IsAddress(report.LeaderAddress))
         && (report.Route is not { DialedAddress.Length: > 0 } route || IsAddress(route.DialedAddress));
 

@@ -16,15 +16,15 @@ internal sealed class WaitReasonReporter(IPeerFinderHost host)
     // Ticks after which a loss counts as lasting. A restarted process, a rescheduled pod or a rebooted machine returns sooner.
     private const int RecoveryAdviceDelayTicks = 600;
 
-    private long? _quorumLostAt;
+    private long? _quorumLostAtTick;
     private string _loggedReason = "";
-    private long _loggedAt;
+    private long _loggedAtTick;
 
     /// <summary>What the node is waiting for, or empty if it is not waiting.</summary>
     public string CurrentReason { get; private set; } = "";
 
     /// <summary>The message for a node that objects to any bootstrap.</summary>
-    public static string DescribeObjection(PeerReport self) => $"It cannot bootstrap a cluster: {self.BootstrapObjection}.";
+    public static string DescribeObjection(PeerReport localReport) => $"It cannot bootstrap a cluster: {localReport.BootstrapObjection}.";
 
     /// <summary>The message for a replica that responds, but not at the address that it advertises.</summary>
     public static string DescribeUnreachable(PeerReport other) => $"Member {other.Node} advertises {other.Address} but is unreachable there. If this "
@@ -39,48 +39,50 @@ internal sealed class WaitReasonReporter(IPeerFinderHost host)
     /// <summary>Describes what a member without a leader is waiting for.</summary>
     /// <param name="members">The member's configuration.</param>
     /// <param name="nodes">The responding nodes of its cluster, starting with the member itself.</param>
-    /// <param name="now">The current tick.</param>
-    public string DescribeNoLeader(Configuration members, IReadOnlyList<PeerReport> nodes, long now)
+    /// <param name="nowTick">The current tick.</param>
+    public string DescribeNoLeader(Configuration members, IReadOnlyList<PeerReport> nodes, long nowTick)
     {
         PeerReport? leader = nodes.FirstOrDefault(static node => node.Leader == node.Node);
-        NodeId[] missing = [.. members.Members().Where(member => members.IsVoter(member) && nodes.All(node => node.Node != member))];
-        if (leader is not null || (HasQuorumWithout(members.Voters, missing) && HasQuorumWithout(members.VotersOutgoing, missing)))
+        NodeId[] missingVoters = [.. members.Members().Where(member => members.IsVoter(member) && nodes.All(node => node.Node != member))];
+        if (leader is not null || (HasQuorumWithout(members.Voters, missingVoters) && HasQuorumWithout(members.VotersOutgoing, missingVoters)))
         {
-            _quorumLostAt = null;
+            _quorumLostAtTick = null;
             return leader is null
                 ? "It waits for a leader to be elected."
                 : $"It waits to be reached by the leader, {PeerFormatter.FormatMember(leader.Node, leader.Address)}. {AddressAdvice(nodes[0])}";
         }
 
         string message = "There is no quorum. It waits for "
-            + $"{PeerFormatter.FormatList(missing, member => PeerFormatter.FormatMember(member, members.AddressOf(member)))}. "
+            + $"{PeerFormatter.FormatList(missingVoters, member => PeerFormatter.FormatMember(member, members.AddressOf(member)))}. "
             + $"{QuorumLossDiagnosis.StartMissingReplicasAdvice}";
-        if (now - (_quorumLostAt ??= now) < RecoveryAdviceDelayTicks)
+        if (nowTick - (_quorumLostAtTick ??= nowTick) < RecoveryAdviceDelayTicks)
             return message;
-        PeerReport newest = nodes.OrderByDescending(static node => node.LastLogPosition)
+        PeerReport mostUpToDateNode = nodes.OrderByDescending(static node => node.LastLogPosition)
             .ThenByDescending(node => members.IsVoter(node.Node)).ThenBy(static node => node.Node).First();
-        return $"{message} Only if their data is lost permanently: {PeerFormatter.FormatMember(newest.Node, newest.Address)} has the newest log "
-            + $"({newest.LastLogPosition}), so {QuorumLossDiagnosis.RecoveryAdvice("that member")} All replicas then need the new ClusterId.";
+        return $"{message} Only if their data is lost permanently: "
+            + $"{PeerFormatter.FormatMember(mostUpToDateNode.Node, mostUpToDateNode.Address)} has the newest log "
+            + $"({mostUpToDateNode.LastLogPosition}), so {QuorumLossDiagnosis.RecoveryAdvice("that member")} All replicas then need "
+            + "the new ClusterId.";
     }
 
     /// <summary>The advice for a node that the leader has not reached yet.</summary>
-    public static string AddressAdvice(PeerReport self) => $"If the leader cannot reach this replica at {self.Address}, set Address.";
+    public static string AddressAdvice(PeerReport localReport) => $"If the leader cannot reach this replica at {localReport.Address}, set Address.";
 
     /// <param name="reason">What the node is waiting for, or empty.</param>
-    /// <param name="now">The current tick.</param>
-    public void Update(string reason, long now)
+    /// <param name="nowTick">The current tick.</param>
+    public void Update(string reason, long nowTick)
     {
         if (reason.Length == 0)
-            _quorumLostAt = null;
+            _quorumLostAtTick = null;
         if (CurrentReason.Length == 0)
-            (_loggedReason, _loggedAt) = ("", now);
+            (_loggedReason, _loggedAtTick) = ("", nowTick);
         CurrentReason = reason;
-        if (reason.Length == 0 || now - _loggedAt < (reason == _loggedReason ? LogRepeatTicks : LogDelayTicks))
+        if (reason.Length == 0 || nowTick - _loggedAtTick < (reason == _loggedReason ? LogRepeatTicks : LogDelayTicks))
             return;
-        (_loggedReason, _loggedAt) = (reason, now);
-        host.Log(DiscoveryLogKind.Waits, reason);
+        (_loggedReason, _loggedAtTick) = (reason, nowTick);
+        host.Log(DiscoveryLogKind.WaitReason, reason);
     }
 
-    private static bool HasQuorumWithout(ReadOnlySpan<NodeId> voters, NodeId[] missing) =>
-        voters.IsEmpty || !QuorumLossDiagnosis.IsLost(voters.Length, voters.ToArray().Count(voter => !missing.Contains(voter)));
+    private static bool HasQuorumWithout(ReadOnlySpan<NodeId> voters, NodeId[] missingVoters) =>
+        voters.IsEmpty || !QuorumLossDiagnosis.IsLost(voters.Length, voters.ToArray().Count(voter => !missingVoters.Contains(voter)));
 }

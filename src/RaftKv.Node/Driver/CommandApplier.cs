@@ -29,8 +29,8 @@ public sealed class CommandApplier(
     private readonly List<long> _localRequestIds = [];
     private readonly List<ReadOnlyMemory<byte>> _results = [];
     private ProposalResultList _proposalResults = [];
-    private long _session = session;
-    private LogIndex _applied = applied;
+    private long _sessionId = session;
+    private LogIndex _appliedIndex = applied;
     private LogFormat _format = LogFormat.First;
 
     // The batch index of the command that the state machine is applying, as it last reported, or -1.
@@ -47,7 +47,7 @@ public sealed class CommandApplier(
     }
 
     /// <summary>Continues with the pages of the last call, after the machine has rejected a batch without changing anything.</summary>
-    internal AppliedInput Resume(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyAfter(_applied, pages);
+    internal AppliedInput Resume(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyAfter(_appliedIndex, pages);
 
     private AppliedInput ApplyAfter(LogIndex lastApplied, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
@@ -58,7 +58,7 @@ public sealed class CommandApplier(
                 if (entry.Index <= lastApplied)
                     continue;
                 Add(entry);
-                _applied = entry.Index;
+                _appliedIndex = entry.Index;
             }
         }
         ApplyCommands();
@@ -71,14 +71,14 @@ public sealed class CommandApplier(
     public void Begin(long run, RaftRestore restored)
     {
         ArgumentNullException.ThrowIfNull(restored);
-        _session = run;
+        _sessionId = run;
         GoOnAfter(restored.Applied, restored.ConfigurationAt(restored.Applied).Format);
     }
 
     /// <summary>Skips to the entry after <paramref name="index"/>, because the state machine has received the earlier ones in a snapshot.</summary>
     /// <param name="index">The last entry to skip.</param>
     /// <param name="format">The log format that is active at that entry.</param>
-    public void GoOnAfter(LogIndex index, LogFormat format) => (_applied, _format) = (index, format);
+    public void GoOnAfter(LogIndex index, LogFormat format) => (_appliedIndex, _format) = (index, format);
 
     /// <summary>Forgets the commands that were collected for the state machine.</summary>
     internal void DiscardBatch()
@@ -96,7 +96,7 @@ public sealed class CommandApplier(
 
     private void Add(Entry entry)
     {
-        Invariant.Check(entry.Index == _applied.Next);
+        Invariant.Check(entry.Index == _appliedIndex.Next);
         if (entry.Kind == EntryKind.Configuration && ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration))
             _format = configuration.Format;
         // A witness gets commands without their payloads.
@@ -109,7 +109,7 @@ public sealed class CommandApplier(
             RequestSliceDigest(entry.Position, sliceStart);
             return;
         }
-        if (!CommandEnvelope.TryReadHeader(entry.Payload.Span, out NodeId origin, out long originSession, out long requestId))
+        if (!CommandEnvelope.TryReadHeader(entry.Payload.Span, out NodeId origin, out long originSessionId, out long requestId))
         {
             throw new RaftKvException($"Entry {entry.Position} has a command version that this build does not support.", WriteOutcome.NotApplied)
             {
@@ -117,7 +117,7 @@ public sealed class CommandApplier(
             };
         }
         _commands.Add(new Command(entry.Position, entry.Payload[CommandEnvelope.HeaderBytes..], _format.Machine));
-        _localRequestIds.Add(origin == self && originSession == _session ? requestId : 0);
+        _localRequestIds.Add(origin == self && originSessionId == _sessionId ? requestId : 0);
         _results.Add(default);
     }
 

@@ -15,7 +15,7 @@ internal sealed class DriverComponents(DriverContext context, RaftStatus initial
     public StartupElection StartupElection { get; } = new(context, context.Core.Term);
 
     /// <summary>Log retention and snapshots.</summary>
-    public SnapshotAndRetentionCoordinator SnapshotTransfer { get; } = new(context, initialStatus);
+    public SnapshotAndRetentionCoordinator SnapshotCoordinator { get; } = new(context, initialStatus);
 
     /// <summary>Comparison of the members' states.</summary>
     public StateDivergenceDetector DivergenceDetector { get; } = new(context, initialStatus.Configuration);
@@ -24,11 +24,11 @@ internal sealed class DriverComponents(DriverContext context, RaftStatus initial
     public PendingNodeRequests Requests { get; } = new(context);
 
     /// <summary>Health reporting and automatic membership.</summary>
-    public MemberAutopilot Autopilot => field ??= new MemberAutopilot(context, Requests.HandOver, Membership);
+    public MemberAutopilot Autopilot => field ??= new MemberAutopilot(context, Requests.LeadershipTransfers, Membership);
 
     /// <summary>Keeps this member running while other members that shut down need it for their quorum.</summary>
     public ClusterShutdownCoordinator Shutdown => field ??= new ClusterShutdownCoordinator(context, Membership, Requests);
 
     /// <summary>The repair that must finish before anything else is done, or null.</summary>
-    public RepairTask? Repair { get; set; }
+    public RepairTask? ActiveRepair { get; set; }
 }

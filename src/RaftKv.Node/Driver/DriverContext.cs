@@ -5,4 +5,5 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>The dependencies and state that all parts of a driver share.</summary>
 internal sealed record DriverContext(
-    NodeDriverOptions Options, RaftCore Core, ILogSink Log, IApplySink Machine, ITransport Transport, INodeObserver Observer, DriverState State);
+    NodeDriverOptions Options, RaftCore Core, ILogSink LogSink, IApplySink ApplySink, ITransport Transport, INodeObserver Observer,
+    DriverState State);

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Driver;
 internal sealed class DriverState(RaftStatus initialStatus)
 {
     /// <summary>Ticks since the start.</summary>
-    public long Tick { get; set; }
+    public long CurrentTick { get; set; }
 
     /// <summary>The known leader, if any.</summary>
     public NodeId Leader { get; set; } = initialStatus.Leader;
@@ -14,7 +14,7 @@ internal sealed class DriverState(RaftStatus initialStatus)
     public Role Role { get; set; }
 
     /// <summary>The last entry that the state machine has applied.</summary>
-    public LogIndex Applied { get; set; } = initialStatus.Applied;
+    public LogIndex AppliedIndex { get; set; } = initialStatus.Applied;
 
     /// <summary>Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>).</summary>
     public bool IsQuiesced { get; set; }

@@ -8,31 +8,31 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class InFlightReadyTracker(RaftCore core)
 {
-    private readonly Queue<TrackedReady> _inUse = new();
-    private long _persistedNumber;
+    private readonly Queue<TrackedReady> _inFlightReadies = new();
+    private long _persistedReadyNumber;
 
     /// <summary>The number of the last Ready taken.</summary>
-    public long LastNumber { get; private set; }
+    public long LastReadyNumber { get; private set; }
 
     /// <summary>Every Ready up to this number has been returned to the core.</summary>
-    public long ReturnedThrough => _inUse.TryPeek(out TrackedReady first) ? first.Number - 1 : LastNumber;
+    public long LastReturnedReadyNumber => _inFlightReadies.TryPeek(out TrackedReady oldestReady) ? oldestReady.Number - 1 : LastReadyNumber;
 
     public void Add(Ready ready, bool isSentToLog)
     {
-        LastNumber = ready.Number;
-        _inUse.Enqueue(new TrackedReady(ready, ready.Number, isSentToLog));
+        LastReadyNumber = ready.Number;
+        _inFlightReadies.Enqueue(new TrackedReady(ready, ready.Number, isSentToLog));
     }
 
     /// <summary>Records that the log has finished with all Readys up to a number.</summary>
-    public void OnPersisted(long number) => _persistedNumber = Math.Max(_persistedNumber, number);
+    public void OnPersisted(long number) => _persistedReadyNumber = Math.Max(_persistedReadyNumber, number);
 
     /// <summary>Returns the Readys that are no longer in use to the core.</summary>
-    public void ReturnCompleted()
+    public void ReturnCompletedToCore()
     {
-        while (_inUse.TryPeek(out TrackedReady first) && (!first.IsSentToLog || first.Number <= _persistedNumber))
+        while (_inFlightReadies.TryPeek(out TrackedReady oldestReady) && (!oldestReady.IsSentToLog || oldestReady.Number <= _persistedReadyNumber))
         {
-            _inUse.Dequeue();
-            core.Return(first.Ready);
+            _inFlightReadies.Dequeue();
+            core.Return(oldestReady.Ready);
         }
     }
 

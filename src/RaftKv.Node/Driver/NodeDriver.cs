@@ -22,9 +22,9 @@ public sealed class NodeDriver
     private readonly RaftCore _core;
     private readonly DriverState _state;
     private readonly DriverContext _context;
-    private readonly DriverComponents _parts;
+    private readonly DriverComponents _components;
     private readonly StopCoordinator _stopCoordinator;
-    private readonly RepairCoordinator _repairs;
+    private readonly RepairCoordinator _repairCoordinator;
     private readonly ReadyDispatcher _dispatcher;
     private readonly ReadinessTracker _readiness;
 
@@ -42,14 +42,14 @@ public sealed class NodeDriver
         RaftStatus initialStatus = core.Status;
         (_core, _state) = (core, new DriverState(initialStatus));
         _context = new DriverContext(options, core, log, machine, transport, observer, _state);
-        _parts = new DriverComponents(_context, initialStatus);
-        _stopCoordinator = new StopCoordinator(_context, _parts);
-        _repairs = new RepairCoordinator(_context, _parts, _stopCoordinator);
-        _readiness = new ReadinessTracker(_context, _parts, _stopCoordinator);
+        _components = new DriverComponents(_context, initialStatus);
+        _stopCoordinator = new StopCoordinator(_context, _components);
+        _repairCoordinator = new RepairCoordinator(_context, _components, _stopCoordinator);
+        _readiness = new ReadinessTracker(_context, _components, _stopCoordinator);
         _readyTracker = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
-        _dispatcher = new ReadyDispatcher(_context, _parts, _readyTracker, _stopCoordinator);
+        _dispatcher = new ReadyDispatcher(_context, _components, _readyTracker, _stopCoordinator);
         options.MembersChanged?.Invoke(initialStatus.Configuration);
-        if (!_stopCoordinator.StopIfUnsupported(initialStatus.Configuration) && !_repairs.StartIfNeeded(initialStatus.Configuration))
+        if (!_stopCoordinator.StopIfUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration))
             CampaignIfSoleVoter(initialStatus);
     }
 
@@ -60,28 +60,28 @@ public sealed class NodeDriver
     /// Whether the log is being repaired (<see cref="NodeDriverOptions.Damage"/>). Until that ends, the member rejects requests and takes no part in
     /// Raft.
     /// </summary>
-    public bool IsRepairing => _repairs.IsRepairing;
+    public bool IsRepairing => _repairCoordinator.IsRepairing;
 
     /// <summary>
     /// Whether the machine's state is damaged, or differs from the majority's. The member rejects requests, and takes no part in the protocol once
     /// another member leads, until it has installed another member's state. A damaged log is repaired first.
     /// </summary>
-    public bool IsRebuilding => _repairs.IsRebuilding;
+    public bool IsRebuilding => _repairCoordinator.IsRebuilding;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
-    public bool IsStateDisputed => _parts.DivergenceDetector.IsDisputed;
+    public bool IsStateDisputed => _components.DivergenceDetector.IsDisputed;
 
     /// <summary>
     /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
     /// the repaired log and state.
     /// </summary>
-    public bool IsMended => _repairs.IsFinished && StopReason is null;
+    public bool IsMended => _repairCoordinator.IsFinished && StopReason is null;
 
     /// <summary>Why the member is not ready, or null if it is. A ready member has caught up and has its intended role.</summary>
     public string? NotReadyReason => _readiness.GetNotReadyReason();
 
     /// <summary>The cluster's health as reported by the leader, or null without a leader's report.</summary>
-    public ClusterHealth? Health => StopReason is null && _parts.Repair is null ? _parts.Autopilot.Health : null;
+    public ClusterHealth? Health => StopReason is null && _components.ActiveRepair is null ? _components.Autopilot.Health : null;
 
     /// <inheritdoc cref="StopCoordinator.IsHandedOver"/>
     internal bool IsHandedOver => StopReason is not null || _stopCoordinator.IsHandedOver;
@@ -90,10 +90,10 @@ public sealed class NodeDriver
     internal string? StallReason => _readiness.StallReason;
 
     /// <summary>The last entry the machine has applied.</summary>
-    public LogIndex Applied => _state.Applied;
+    public LogIndex Applied => _state.AppliedIndex;
 
     /// <summary>The log format that is active: that of the last configuration known to be committed here.</summary>
-    public LogFormat ActiveFormat => _parts.Membership.Formats.Active;
+    public LogFormat ActiveFormat => _components.Membership.FormatTracker.ActiveFormat;
 
     /// <summary>The known leader, if any.</summary>
     public NodeId Leader => _state.Leader;
@@ -111,13 +111,13 @@ public sealed class NodeDriver
     public LogIndex Commit => _core.Commit;
 
     /// <summary>The number of this node's pending proposals.</summary>
-    public int PendingProposals => _parts.Requests.Proposals.Count;
+    public int PendingProposals => _components.Requests.Proposals.Count;
 
     /// <summary>Whether a proposal has used more than half of its timeout, because of overload or because no leader accepts it.</summary>
-    public bool IsBehind => _parts.Requests.Proposals.IsBacklogged(_state.Tick);
+    public bool IsBehind => _components.Requests.Proposals.IsBacklogged(_state.CurrentTick);
 
     /// <summary>The number of this node's pending reads.</summary>
-    public int PendingReads => _parts.Requests.Reads.Count;
+    public int PendingReads => _components.Requests.Reads.Count;
 
     /// <summary>
     /// Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>) and has no pending work. Ticks may then be delayed and batched, but must
@@ -125,8 +125,8 @@ public sealed class NodeDriver
     /// </summary>
     public bool IsAtRest =>
         _state.IsQuiesced && StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
-            && !_parts.SnapshotTransfer.IsInstalling
-        && !_stopCoordinator.IsDraining && !IsRebuilding && _parts.Requests.Count + _parts.Membership.PendingCount == 0;
+            && !_components.SnapshotCoordinator.IsInstalling
+        && !_stopCoordinator.IsDraining && !IsRebuilding && _components.Requests.Count + _components.Membership.PendingRequestCount == 0;
 
     /// <inheritdoc cref="RaftCore.UnwrittenBytes"/>
     public long UnwrittenBytes => _core.UnwrittenBytes;
@@ -150,17 +150,17 @@ public sealed class NodeDriver
             _stopCoordinator.Refuse(input, reason);
         else if (input is FaultInput fault)
             Stop(fault.Reason);
-        else if (input is DrainStartedInput drain)
-            _stopCoordinator.Drain(drain.GraceTicks);
-        else if (input is DrainCompletedInput drained)
-            _stopCoordinator.OnDrained(drained);
+        else if (input is DrainStartedInput drainStarted)
+            _stopCoordinator.Drain(drainStarted.GraceTicks);
+        else if (input is DrainCompletedInput drainCompleted)
+            _stopCoordinator.OnDrained(drainCompleted);
         else if (input is ShutdownTimeoutInput)
-            _parts.Shutdown.EndGracePeriod();
-        else if (_parts.Repair is { } repair)
-            _repairs.Handle(input, repair);
-        else if (_parts.DivergenceDetector.IsStateUntrusted && input is RequestInput or StateOpenedInput)
+            _components.Shutdown.EndGracePeriod();
+        else if (_components.ActiveRepair is { } repair)
+            _repairCoordinator.Handle(input, repair);
+        else if (_components.DivergenceDetector.IsStateUntrusted && input is RequestInput or StateOpenedInput)
             _stopCoordinator.Refuse(input, StopReasons.Rebuilding());
-        else if ((_stopCoordinator.IsStopRequested || _parts.Shutdown.RefusesRequests) && input is RequestInput)
+        else if ((_stopCoordinator.IsStopRequested || _components.Shutdown.RefusesRequests) && input is RequestInput)
             _stopCoordinator.Refuse(input, StopReasons.Stopping());
         else
             HandleWhileRunning(input);
@@ -171,30 +171,30 @@ public sealed class NodeDriver
     {
         if (StopReason is null)
             _stopCoordinator.AdvanceShutdown();
-        if (StopReason is not null || _parts.SnapshotTransfer.IsInstalling || _parts.Repair is not null)
+        if (StopReason is not null || _components.SnapshotCoordinator.IsInstalling || _components.ActiveRepair is not null)
             return;
-        _readyTracker?.ReturnCompleted();
+        _readyTracker?.ReturnCompletedToCore();
         do
         {
-            _parts.Requests.Submit();
-            while (StopReason is null && !_parts.SnapshotTransfer.IsInstalling && _core.HasReady)
+            _components.Requests.Submit();
+            while (StopReason is null && !_components.SnapshotCoordinator.IsInstalling && _core.HasReady)
                 _dispatcher.Dispatch(_core.TakeReady());
-            if (_parts.SnapshotTransfer.IsInstalling)
+            if (_components.SnapshotCoordinator.IsInstalling)
                 return;
-            _parts.Requests.Proposals.CompleteCommitted(_core);
-            _parts.Requests.CatchUp.Advance();
-            _parts.Membership.ReportCommitted();
-            _parts.Requests.MustResubmit |= _parts.Membership.AdvanceRequests(_core) && _core.HasReady;
+            _components.Requests.Proposals.CompleteCommitted(_core);
+            _components.Requests.CatchUp.CheckCaughtUp();
+            _components.Membership.ReportCommitted();
+            _components.Requests.MustResubmit |= _components.Membership.AdvanceRequests(_core) && _core.HasReady;
             if (_stopCoordinator.IsStopRequested && StopReason is null)
                 _stopCoordinator.AdvanceStop();
         }
-        while (_parts.Requests.MustResubmit && StopReason is null);
+        while (_components.Requests.MustResubmit && StopReason is null);
         if (_readyTracker is not null && StopReason is null && !_core.HasReady)
-            _parts.Requests.Proposals.ReclaimEnvelopes(_core, _readyTracker, Applied);
+            _components.Requests.Proposals.ReclaimEnvelopes(_core, _readyTracker, Applied);
         // A removed member stops only here, after its last messages to the others have been dispatched.
-        if (_parts.Membership.IsRemoved(_core.Commit))
+        if (_components.Membership.IsRemoved(_core.Commit))
             Stop(StopReasons.Removed(_context.Options.Self));
-        _repairs.RebuildIfUntrusted();
+        _repairCoordinator.RebuildIfUntrusted();
     }
 
     /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
@@ -210,43 +210,43 @@ public sealed class NodeDriver
         switch (input)
         {
             // Safe to drop during an installation: the report is repeated after the core resumes.
-            case PeerGoneInput when _parts.SnapshotTransfer.IsInstalling:
+            case PeerGoneInput when _components.SnapshotCoordinator.IsInstalling:
                 break;
-            case MessagesInput arrived:
-                for (int i = 0; i < arrived.Messages.Count; i++)
-                    Receive(arrived.Messages[i]);
+            case MessagesInput messagesInput:
+                for (int i = 0; i < messagesInput.Messages.Count; i++)
+                    Receive(messagesInput.Messages[i]);
                 break;
             case MembershipInput change:
-                _parts.Membership.Add(change, _state.Tick, _core);
+                _components.Membership.Add(change, _state.CurrentTick, _core);
                 break;
             case RequestInput request:
-                _parts.Requests.Add(request);
+                _components.Requests.Add(request);
                 break;
-            case MembersHeardInput received:
-                HandleAnnouncement(received);
+            case MembersHeardInput peerInput:
+                HandleAnnouncement(peerInput);
                 break;
-            case ReportHeardInput received when ShutdownAnnouncement.Decode(received.Report.Span) is { } notice:
-                _parts.Shutdown.OnAnnouncement(received.From, notice);
+            case ReportHeardInput peerInput when ShutdownAnnouncement.Decode(peerInput.Report.Span) is { } notice:
+                _components.Shutdown.OnAnnouncement(peerInput.From, notice);
                 break;
-            case ReportHeardInput received:
-                _parts.Autopilot.OnReport(received.From, received.Report.Span);
+            case ReportHeardInput peerInput:
+                _components.Autopilot.OnReport(peerInput.From, peerInput.Report.Span);
                 break;
-            case PersistedInput persisted:
-                _core.Persisted(persisted.ReadyNumber);
-                _readyTracker?.OnPersisted(persisted.ReadyNumber);
+            case PersistedInput persistedInput:
+                _core.Persisted(persistedInput.ReadyNumber);
+                _readyTracker?.OnPersisted(persistedInput.ReadyNumber);
                 break;
             case TickInput:
                 HandleTick();
                 break;
-            case LogReadInput read:
-                _core.LogRead(read.Range, read.Entries);
+            case LogReadInput logReadInput:
+                _core.LogRead(logReadInput.Range, logReadInput.Entries);
                 break;
             case PeerUnreachableInput peer:
                 _unreachablePeers.Add(peer.Peer);
-                _parts.Membership.BootstrapGate.MarkUnreachable(peer.Peer);
+                _components.Membership.BootstrapGate.MarkUnreachable(peer.Peer);
                 break;
-            case PeerGoneInput gone:
-                _core.ReportGone(gone.Peer);
+            case PeerGoneInput peerGoneInput:
+                _core.ReportGone(peerGoneInput.Peer);
                 break;
             case BootstrapInput bootstrap:
                 if (_core.Bootstrap(bootstrap.InitialConfiguration))
@@ -255,99 +255,99 @@ public sealed class NodeDriver
             case StopInput:
                 _stopCoordinator.RequestStop();
                 break;
-            case RepairHeardInput { Notice: var notice } received:
-                HandleRepair(received.From, notice);
+            case RepairHeardInput { Notice: var notice } peerInput:
+                HandleRepair(peerInput.From, notice);
                 break;
             case AttestedInput or AttestationHeardInput:
-                _repairs.HandleAttestation(input);
+                _repairCoordinator.HandleAttestation(input);
                 break;
-            case AppliedInput applied:
-                HandleApplied(applied);
+            case AppliedInput appliedInput:
+                HandleApplied(appliedInput);
                 break;
             case InstallEndedInput:
                 HandleSnapshotInstalled();
                 break;
-            case StateFetchedInput fetched when _stopCoordinator.StopIfUnsupported(fetched.Description.Configuration):
+            case StateFetchedInput fetchedSnapshot when _stopCoordinator.StopIfUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
             default:
-                _parts.SnapshotTransfer.Handle(input);
+                _components.SnapshotCoordinator.Handle(input);
                 break;
         }
     }
 
     private void Receive(Message message)
     {
-        if (_parts.SnapshotTransfer.IsInstalling)
+        if (_components.SnapshotCoordinator.IsInstalling)
         {
-            _parts.SnapshotTransfer.ReceiveWhileInstalling(message);
+            _components.SnapshotCoordinator.ReceiveWhileInstalling(message);
             return;
         }
-        _parts.Membership.OnMessageFrom(message.From);
-        _parts.Requests.CatchUp.OnMessage(message);
+        _components.Membership.OnMessageFrom(message.From);
+        _components.Requests.CatchUp.OnMessage(message);
         _core.Receive(message);
         if (_context.Transport.HasPeerWithoutLeaseReads)
             _core.EndLease();
     }
 
-    private void HandleAnnouncement(MembersHeardInput received)
+    private void HandleAnnouncement(MembersHeardInput peerInput)
     {
-        if (_parts.Membership.OnAnnouncement(received.From, received.Notice))
+        if (_components.Membership.OnAnnouncement(peerInput.From, peerInput.Notice))
             Stop(StopReasons.Removed(_context.Options.Self));
-        else if (_parts.Membership.ShouldReportNotAdmitted(received.Notice))
-            _context.Observer.NotAdmitted(received.Notice.Configuration);
+        else if (_components.Membership.ShouldReportNotAdmitted(peerInput.Notice))
+            _context.Observer.NotAdmitted(peerInput.Notice.Configuration);
     }
 
     private void HandleTick()
     {
-        _state.Tick++;
-        _parts.Shutdown.Tick();
-        if (_parts.SnapshotTransfer.IsInstalling)
+        _state.CurrentTick++;
+        _components.Shutdown.Tick();
+        if (_components.SnapshotCoordinator.IsInstalling)
         {
-            _parts.Requests.FailExpired();
+            _components.Requests.FailExpired();
             return;
         }
         foreach (NodeId peer in _unreachablePeers)
             _core.ReportUnreachable(peer);
         _unreachablePeers.Clear();
-        _parts.Membership.Formats.Tick(_core, _context.Transport);
-        _parts.Membership.BootstrapGate.Tick();
+        _components.Membership.FormatTracker.Tick(_core, _context.Transport);
+        _components.Membership.BootstrapGate.Tick();
         _core.Tick();
-        _parts.StartupElection.Tick();
+        _components.StartupElection.Tick();
         _readiness.Tick();
-        _parts.Requests.ScheduleRetry();
-        _parts.Requests.FailExpired();
-        _parts.Requests.HandOver.Tick(_state.Tick, _core);
-        _repairs.CheckForDamage();
-        if (_parts.DivergenceDetector.IsStateUntrusted)
-            _parts.Requests.HandOver.AttemptTransfer(_core);
-        _parts.DivergenceDetector.Tick(ActiveFormat);
-        _parts.Membership.Tick(_state.Tick, _core, _context.Transport);
-        _parts.Autopilot.Tick();
-        _parts.SnapshotTransfer.Tick();
+        _components.Requests.ScheduleRetry();
+        _components.Requests.FailExpired();
+        _components.Requests.LeadershipTransfers.Tick(_state.CurrentTick, _core);
+        _repairCoordinator.CheckForDamage();
+        if (_components.DivergenceDetector.IsStateUntrusted)
+            _components.Requests.LeadershipTransfers.AttemptTransfer(_core);
+        _components.DivergenceDetector.Tick(ActiveFormat);
+        _components.Membership.Tick(_state.CurrentTick, _core, _context.Transport);
+        _components.Autopilot.Tick();
+        _components.SnapshotCoordinator.Tick();
     }
 
-    private void HandleApplied(AppliedInput applied)
+    private void HandleApplied(AppliedInput appliedInput)
     {
-        Invariant.Check(applied.Through.Index > _state.Applied);
-        _state.Applied = applied.Through.Index;
-        _core.Applied(_state.Applied);
-        _parts.Requests.OnApplied(applied);
+        Invariant.Check(appliedInput.Through.Index > _state.AppliedIndex);
+        _state.AppliedIndex = appliedInput.Through.Index;
+        _core.Applied(_state.AppliedIndex);
+        _components.Requests.OnApplied(appliedInput);
     }
 
     private void HandleSnapshotInstalled()
     {
-        _parts.SnapshotTransfer.CompleteInstall();
-        _parts.DivergenceDetector.OnStateReplaced();
-        _parts.Requests.OnSnapshotInstalled();
+        _components.SnapshotCoordinator.CompleteInstall();
+        _components.DivergenceDetector.OnStateReplaced();
+        _components.Requests.OnSnapshotInstalled();
     }
 
     // Repair requests are dropped while a snapshot replaces the log; the sender retries. A leader also marks the sender unreachable, so that a
     // quiesced group wakes and the sender sees that there is a leader.
     private void HandleRepair(NodeId from, RepairNotice notice)
     {
-        _parts.Membership.OnMessageFrom(from);
-        if (notice is RepairAsk request && !_parts.SnapshotTransfer.IsInstalling)
-            _context.Log.Serve(from, request);
+        _components.Membership.OnMessageFrom(from);
+        if (notice is RepairAsk request && !_components.SnapshotCoordinator.IsInstalling)
+            _context.LogSink.Serve(from, request);
         if (Role == Role.Leader)
             _unreachablePeers.Add(from);
     }

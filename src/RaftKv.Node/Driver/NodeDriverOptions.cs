@@ -68,7 +68,7 @@ public sealed class NodeDriverOptions
     public string? Zone { get; init; }
 
     /// <summary>The number at the end of the host name, as in the pods of a StatefulSet, or null. Low ordinals are preferred as voters.</summary>
-    internal int? Ordinal { get; init; }
+    internal int? PodOrdinal { get; init; }
 
     /// <summary>Identifies this run of the member. Must match the core's.</summary>
     public required long Session { get; init; }
@@ -132,16 +132,18 @@ public sealed class NodeDriverOptions
     internal Func<bool>? IsShortOfSpace { get; init; }
 
     /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
-    internal Func<LogIndex>? ErasedThrough { get; init; }
+    internal Func<LogIndex>? GetErasedThroughIndex { get; init; }
 
     /// <inheritdoc cref="IStoreStateMachine.CreateMemberRemovalCommand"/>
     internal Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }
 
-    /// <summary>Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLow"/> are then kept for other members.</summary>
+    /// <summary>
+    /// Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLowOnSpace"/> are then kept for other members.
+    /// </summary>
     internal Func<bool>? IsLowOnSpace { get; init; }
 
     /// <summary>How much log is kept for other members while <see cref="IsLowOnSpace"/>, in bytes.</summary>
-    internal long LogBytesKeptWhenLow { get; init; } = long.MaxValue;
+    internal long LogBytesKeptWhenLowOnSpace { get; init; } = long.MaxValue;
 
     /// <inheritdoc cref="IStoreStateMachine.Damage"/>
     internal Func<Storage.StorageCorruptException?>? GetStateDamage { get; init; }

@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Passes the core's events to the parts of the driver.</summary>
-internal sealed class RaftEventDispatcher(DriverContext context, DriverComponents parts, StopCoordinator stopCoordinator)
+internal sealed class RaftEventDispatcher(DriverContext context, DriverComponents components, StopCoordinator stopCoordinator)
 {
     public void Dispatch(RaftEvent raftEvent)
     {
@@ -12,18 +12,18 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverComponent
         {
             case LeaderChanged changed:
                 context.State.Leader = changed.Leader;
-                parts.Requests.HandOver.OnLeaderChanged(changed.Leader);
-                parts.Requests.ScheduleRetry();
+                components.Requests.LeadershipTransfers.OnLeaderChanged(changed.Leader);
+                components.Requests.ScheduleRetry();
                 break;
             case ConfigurationChanged changed:
-                parts.Membership.OnConfigurationChanged(changed);
-                parts.SnapshotTransfer.SetConfiguration(changed.Configuration);
-                parts.DivergenceDetector.SetConfiguration(changed.Configuration);
+                components.Membership.OnConfigurationChanged(changed);
+                components.SnapshotCoordinator.SetConfiguration(changed.Configuration);
+                components.DivergenceDetector.SetConfiguration(changed.Configuration);
                 context.Options.MembersChanged?.Invoke(changed.Configuration);
                 break;
             case TransferAborted:
-                parts.Requests.HandOver.OnAborted();
-                parts.Requests.ScheduleRetry();
+                components.Requests.LeadershipTransfers.OnAborted();
+                components.Requests.ScheduleRetry();
                 break;
             case RoleChanged changed:
                 context.State.Role = changed.Current;
@@ -32,8 +32,8 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverComponent
                 context.State.IsQuiesced = changed.IsQuiesced;
                 break;
             case MessageRefused { Status: ReceiveStatus.IndexPastEnd, Kind: MessageKind.Heartbeat }
-                when parts.Membership.IsIncarnationRecorded(context.Options.Incarnation):
-                context.Log.Doubt();
+                when components.Membership.IsIncarnationRecorded(context.Options.Incarnation):
+                context.LogSink.Doubt();
                 stopCoordinator.Stop(StopReasons.LostAcknowledgedEntries(context.Options.Self));
                 break;
             case CoreFaulted faulted:

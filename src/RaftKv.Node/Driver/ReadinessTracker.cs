@@ -7,14 +7,14 @@ namespace RaftKv.Node.Driver;
 /// Decides whether a member is ready, so that a rollout may stop the next one. A ready member serves requests, has caught up, and has its intended
 /// role.
 /// </summary>
-internal sealed class ReadinessTracker(DriverContext context, DriverComponents parts, StopCoordinator stopCoordinator)
+internal sealed class ReadinessTracker(DriverContext context, DriverComponents components, StopCoordinator stopCoordinator)
 {
     // Election timeouts without a leader after which the reason is logged.
-    private const int LogAfterElectionTimeouts = 3;
+    private const int StallLogDelayElectionTimeouts = 3;
 
     private const string NoLeaderMessage = "The member has no leader.";
 
-    private readonly CatchUpTracker _catchUp = parts.Requests.CatchUp;
+    private readonly CatchUpTracker _catchUp = components.Requests.CatchUp;
 
     // Stays true once set, so that a serving member does not become unready because it is about to be promoted.
     private bool _hadIntendedRole;
@@ -31,24 +31,24 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents p
             return reason.Message;
         if (stopCoordinator.IsStopRequested || stopCoordinator.IsDraining)
             return "The member is stopping.";
-        if (parts.Membership.Configuration.IsWitness(context.Options.Self))
+        if (components.Membership.Configuration.IsWitness(context.Options.Self))
             return WitnessErrorText.Message;
-        if (parts.Repair is LogRepairTask)
+        if (components.ActiveRepair is LogRepairTask)
             return "The member's damaged log is being repaired.";
-        if (parts.Repair is not null || parts.DivergenceDetector.IsStateUntrusted)
+        if (components.ActiveRepair is not null || components.DivergenceDetector.IsStateUntrusted)
             return "The member's state is being rebuilt from another member.";
         if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
             return StallReason ?? _noLeaderReason;
-        if (!_catchUp.IsCaughtUp || parts.SnapshotTransfer.IsInstalling)
+        if (!_catchUp.IsCaughtUp || components.SnapshotCoordinator.IsInstalling)
             return "The member is catching up with the leader.";
-        if (!parts.Membership.Configuration.IsMember(context.Options.Self))
+        if (!components.Membership.Configuration.IsMember(context.Options.Self))
             return "The member does not belong to the cluster.";
         return (_hadIntendedRole = _hadIntendedRole || HasIntendedRole()) ? null : "The member has caught up, and waits to become a voter.";
     }
 
     public void Tick()
     {
-        MembershipManager membership = parts.Membership;
+        MembershipManager membership = components.Membership;
         _catchUp.Tick();
         if (_catchUp.LeaderlessTicks == 0)
         {
@@ -62,7 +62,7 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents p
         StallReason = membership.BootstrapGate.BlockedReason
             ?? (_catchUp.IsIsolated ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
         if (StallReason is not null && StallReason != _loggedStallReason
-            && _catchUp.LeaderlessTicks >= LogAfterElectionTimeouts * context.Options.ElectionTicks)
+            && _catchUp.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
             context.Observer.Stalled(_loggedStallReason = StallReason);
     }
 
@@ -70,8 +70,9 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents p
     // than the loss of a disk.
     private bool HasIntendedRole()
     {
-        (NodeId self, Configuration committed) = (context.Options.Self, context.Core.ConfigurationAt(context.Core.Commit));
-        return committed.IsMember(self) && committed.Admits(self, context.Options.Incarnation) && !committed.Joining.Contains(self)
-            && (committed.IsVoter(self) || parts.Autopilot.IsSpareLearner);
+        (NodeId self, Configuration committedConfiguration) = (context.Options.Self, context.Core.ConfigurationAt(context.Core.Commit));
+        return committedConfiguration.IsMember(self) && committedConfiguration.Admits(self, context.Options.Incarnation)
+            && !committedConfiguration.Joining.Contains(self)
+            && (committedConfiguration.IsVoter(self) || components.Autopilot.IsSpareLearner);
     }
 }

@@ -7,9 +7,9 @@ namespace RaftKv.Node.Driver;
 /// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
 /// </summary>
 internal sealed class ReadyDispatcher(
-    DriverContext context, DriverComponents parts, InFlightReadyTracker? readyTracker, StopCoordinator stopCoordinator)
+    DriverContext context, DriverComponents components, InFlightReadyTracker? readyTracker, StopCoordinator stopCoordinator)
 {
-    private readonly RaftEventDispatcher _events = new(context, parts, stopCoordinator);
+    private readonly RaftEventDispatcher _eventDispatcher = new(context, components, stopCoordinator);
 
     public void Dispatch(Ready ready)
     {
@@ -20,26 +20,26 @@ internal sealed class ReadyDispatcher(
             context.Transport.Send(message);
         bool isSentToLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
         if (isSentToLog)
-            context.Log.Persist(ready);
+            context.LogSink.Persist(ready);
         if (ready.Apply.Length > 0)
         {
             Invariant.Check(ready.Apply.Span[^1].Index <= context.Core.Commit);
-            parts.SnapshotTransfer.OnApplying(ready.Apply.Span);
-            context.Machine.Apply(ready.Apply);
+            components.SnapshotCoordinator.OnApplying(ready.Apply.Span);
+            context.ApplySink.Apply(ready.Apply);
         }
         foreach (LogRange range in ready.ReadLog.Span)
-            context.Log.Read(range);
+            context.LogSink.Read(range);
         foreach (ProposalResult result in ready.Proposals.Span)
-            parts.Requests.Proposals.OnResponse(result, context.Core);
+            components.Requests.Proposals.OnResponse(result, context.Core);
         foreach (ReadResult result in ready.Reads.Span)
         {
-            parts.Requests.Reads.OnReadResult(result, context.State.Applied);
-            parts.Requests.CatchUp.OnReadResult(result);
+            components.Requests.Reads.OnReadResult(result, context.State.AppliedIndex);
+            components.Requests.CatchUp.OnReadResult(result);
         }
         foreach (RaftEvent raftEvent in ready.Events.Span)
-            _events.Dispatch(raftEvent);
+            _eventDispatcher.Dispatch(raftEvent);
         foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
-            parts.SnapshotTransfer.HandleFetchRequest(snapshotRequest);
+            components.SnapshotCoordinator.HandleFetchRequest(snapshotRequest);
         readyTracker?.Add(ready, isSentToLog);
     }
 

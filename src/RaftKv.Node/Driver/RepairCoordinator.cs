@@ -8,35 +8,35 @@ namespace RaftKv.Node.Driver;
 /// Decides when to repair a damaged log or rebuild a diverged state, and routes inputs to the <see cref="RepairTask"/> while it runs. The member does
 /// nothing else meanwhile.
 /// </summary>
-internal sealed class RepairCoordinator(DriverContext context, DriverComponents parts, StopCoordinator stopCoordinator)
+internal sealed class RepairCoordinator(DriverContext context, DriverComponents components, StopCoordinator stopCoordinator)
 {
-    private readonly StateDivergenceDetector _divergenceDetector = parts.DivergenceDetector;
+    private readonly StateDivergenceDetector _divergenceDetector = components.DivergenceDetector;
     private bool _hasLoggedDamage;
 
     /// <summary>Whether the log is being repaired.</summary>
-    public bool IsRepairing => parts.Repair is LogRepairTask { IsFinished: false };
+    public bool IsRepairing => components.ActiveRepair is LogRepairTask { IsFinished: false };
 
     /// <summary>Whether the state is untrusted and must be rebuilt. A damaged log is repaired first.</summary>
     public bool IsRebuilding =>
-        parts.Repair is StateRebuildTask { IsFinished: false } || _divergenceDetector.IsStateUntrusted
+        components.ActiveRepair is StateRebuildTask { IsFinished: false } || _divergenceDetector.IsStateUntrusted
             || (context.Options.IsDistrusted && IsRepairing);
 
     /// <summary>Whether the repair or rebuild has finished.</summary>
-    public bool IsFinished => parts.Repair is { IsFinished: true };
+    public bool IsFinished => components.ActiveRepair is { IsFinished: true };
 
     /// <summary>Starts a repair or rebuild if the member needs one at startup. Returns whether it does.</summary>
     public bool StartIfNeeded(Configuration initialConfiguration)
     {
         if (!context.Options.Damage.IsNone)
         {
-            parts.Repair = new LogRepairTask(context, initialConfiguration);
+            components.ActiveRepair = new LogRepairTask(context, initialConfiguration);
             context.Observer.LogDamaged(context.Options.Damage);
         }
         else if (context.Options.IsDistrusted)
         {
-            parts.Repair = CreateRebuildTask();
+            components.ActiveRepair = CreateRebuildTask();
         }
-        return parts.Repair is not null;
+        return components.ActiveRepair is not null;
     }
 
     /// <summary>Handles an input during a repair or rebuild.</summary>
@@ -44,23 +44,23 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     {
         switch (input)
         {
-            case MessagesInput arrived:
-                foreach (Message message in arrived.Messages)
+            case MessagesInput messagesInput:
+                foreach (Message message in messagesInput.Messages)
                     repair.ObserveRaftMessage(message);
                 break;
             case TickInput:
                 repair.Tick();
                 break;
-            case RepairHeardInput received:
-                repair.OnPeerMessage(received.From, received.Notice);
+            case RepairHeardInput peerInput:
+                repair.OnPeerMessage(peerInput.From, peerInput.Notice);
                 break;
-            case MembersHeardInput received:
-                repair.OnPeerMessage(received.From, received.Notice);
+            case MembersHeardInput peerInput:
+                repair.OnPeerMessage(peerInput.From, peerInput.Notice);
                 break;
             case StopInput:
                 stopCoordinator.Stop(StopReasons.Stopped());
                 break;
-            case StateFetchedInput fetched when stopCoordinator.StopIfUnsupported(fetched.Description.Configuration):
+            case StateFetchedInput fetchedSnapshot when stopCoordinator.StopIfUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
             default:
                 if (!repair.Handle(input))
@@ -77,8 +77,8 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
         bool wasTrusted = !_divergenceDetector.IsStateUntrusted;
         if (input is AttestedInput localDigest)
             _divergenceDetector.OnLocalDigest(localDigest);
-        else if (input is AttestationHeardInput received)
-            _divergenceDetector.OnPeerDigest(received.From, received.Notice);
+        else if (input is AttestationHeardInput peerInput)
+            _divergenceDetector.OnPeerDigest(peerInput.From, peerInput.Notice);
         if (wasTrusted && _divergenceDetector.IsStateUntrusted)
             StopServing();
     }
@@ -91,13 +91,13 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     {
         if (_divergenceDetector.IsStateUntrusted || context.Options.GetStateDamage?.Invoke() is not { } damage)
             return;
-        bool canRebuild = CanRebuild(parts.Membership.Configuration, context.Options.Self);
+        bool canRebuild = CanRebuild(components.Membership.Configuration, context.Options.Self);
         if (canRebuild || !_hasLoggedDamage)
             context.Observer.DamageReported(damage.Message, canRebuild);
         _hasLoggedDamage = true;
         if (canRebuild)
         {
-            _divergenceDetector.Damage = damage;
+            _divergenceDetector.CorruptionError = damage;
             StopServing();
         }
         else if (context.Options.IsApplyHalted?.Invoke() == true)
@@ -116,29 +116,29 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     {
         if (!_divergenceDetector.IsStateUntrusted || stopCoordinator.Reason is not null || context.State.Role == Role.Leader)
             return;
-        if (_divergenceDetector.RebuildCount >= Persistence.PersistedGroupState.RebuildsMax)
+        if (_divergenceDetector.RebuildCount >= Persistence.PersistedGroupState.RebuildCountMax)
         {
-            context.Log.Distrust();
-            (NodeId self, int rebuilds) = (context.Options.Self, _divergenceDetector.RebuildCount);
+            context.LogSink.Distrust();
+            (NodeId self, int rebuildCount) = (context.Options.Self, _divergenceDetector.RebuildCount);
             stopCoordinator.Stop(_divergenceDetector.DivergedSlice is { } slice
                 ? StopReasons.DivergesAgain(
-                    self, slice.Position, StateDivergenceDetector.DescribeSlice(slice), isUnreadable: slice.Damage is not null, rebuilds)
-                : StopReasons.DamagedAgain(self, _divergenceDetector.Damage!, rebuilds));
+                    self, slice.Position, StateDivergenceDetector.DescribeSlice(slice), isUnreadable: slice.Damage is not null, rebuildCount)
+                : StopReasons.DamagedAgain(self, _divergenceDetector.CorruptionError!, rebuildCount));
             return;
         }
         stopCoordinator.FailRequests(StopReasons.Rebuilding());
         StateRebuildTask rebuild = CreateRebuildTask();
-        parts.Repair = rebuild;
+        components.ActiveRepair = rebuild;
         rebuild.Begin();
     }
 
     // Fails the pending requests, which would otherwise use the untrusted state. A leader continues until another member takes over.
     private void StopServing()
     {
-        parts.Requests.Proposals.FailAll(StopReasons.Rebuilding());
-        parts.Requests.Reads.FailAll(StopReasons.Rebuilding());
-        parts.Requests.HandOver.AttemptTransfer(context.Core);
+        components.Requests.Proposals.FailAll(StopReasons.Rebuilding());
+        components.Requests.Reads.FailAll(StopReasons.Rebuilding());
+        components.Requests.LeadershipTransfers.AttemptTransfer(context.Core);
     }
 
-    private StateRebuildTask CreateRebuildTask() => new(context, parts.Membership, parts.SnapshotTransfer.LastFetchId);
+    private StateRebuildTask CreateRebuildTask() => new(context, components.Membership, components.SnapshotCoordinator.LastFetchId);
 }

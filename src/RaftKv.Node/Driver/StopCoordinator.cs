@@ -4,14 +4,14 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Stops a member, either immediately or gracefully, and rejects later inputs with the reason.</summary>
-internal sealed class StopCoordinator(DriverContext context, DriverComponents parts)
+internal sealed class StopCoordinator(DriverContext context, DriverComponents components)
 {
-    private readonly PendingNodeRequests _requests = parts.Requests;
+    private readonly PendingNodeRequests _requests = components.Requests;
     private readonly DriverState _state = context.State;
     private readonly Queue<DrainCompletedInput> _closeWaiters = new();
     private long? _deadlineTick;
-    private long? _drainingSince;
-    private long _graceEndsAt;
+    private long? _drainStartTick;
+    private long _gracePeriodEndTick;
 
     /// <summary>Why the member stopped, or null while it runs.</summary>
     public RaftKvException? Reason { get; private set; }
@@ -20,49 +20,52 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
     public bool IsStopRequested => _deadlineTick is not null;
 
     /// <summary>Whether the application has begun to shut down.</summary>
-    public bool IsDraining => _drainingSince is not null;
+    public bool IsDraining => _drainStartTick is not null;
 
     /// <summary>
     /// Whether a draining member has handed over its leadership and voter role as far as possible, so that no other member needs to connect to it any
     /// more.
     /// </summary>
-    public bool IsHandedOver => _drainingSince is { } since && (_state.Tick >= _graceEndsAt || parts.Repair is not null
+    public bool IsHandedOver => _drainStartTick is { } drainStartTick
+        && (_state.CurrentTick >= _gracePeriodEndTick || components.ActiveRepair is not null
         || (!AwaitsReplacement
-            && (parts.Autopilot.IsHandOverDone || _requests.CatchUp.IsIsolated || _state.Tick - since >= context.Options.StopTicks)));
+            && (components.Autopilot.IsHandOverDone || _requests.CatchUp.IsIsolated
+                || _state.CurrentTick - drainStartTick >= context.Options.StopTicks)));
 
     /// <inheritdoc cref="DrainStartedInput"/>
     public void Drain(long graceTicks)
     {
         if (IsDraining)
             return;
-        (_drainingSince, _graceEndsAt) = (_state.Tick, _state.Tick + graceTicks);
-        parts.Shutdown.Drain(graceTicks);
-        if (parts.Repair is null)
-            parts.Autopilot.OnDraining();
+        (_drainStartTick, _gracePeriodEndTick) = (_state.CurrentTick, _state.CurrentTick + graceTicks);
+        components.Shutdown.Drain(graceTicks);
+        if (components.ActiveRepair is null)
+            components.Autopilot.OnDraining();
     }
 
     /// <inheritdoc cref="DrainCompletedInput"/>
-    public void OnDrained(DrainCompletedInput drained)
+    public void OnDrained(DrainCompletedInput closeWaiter)
     {
-        _closeWaiters.Enqueue(drained);
-        parts.Shutdown.Close();
+        _closeWaiters.Enqueue(closeWaiter);
+        components.Shutdown.Close();
     }
 
     /// <summary>Advances a joint shutdown. A member that is being repaired is not part of the quorum, so it does not wait for others.</summary>
     public void AdvanceShutdown()
     {
-        if (parts.Repair is null)
-            parts.Shutdown.Advance();
-        while ((parts.Repair is not null || parts.Shutdown.MayClose) && _closeWaiters.TryDequeue(out DrainCompletedInput? drained))
-            drained.AllowClose();
+        if (components.ActiveRepair is null)
+            components.Shutdown.AdvanceShutdown();
+        while ((components.ActiveRepair is not null || components.Shutdown.MayClose)
+            && _closeWaiters.TryDequeue(out DrainCompletedInput? closeWaiter))
+            closeWaiter.AllowClose();
     }
 
     /// <summary>Requests a stop once nothing is in flight, or after a timeout.</summary>
     public void RequestStop()
     {
-        _deadlineTick ??= _state.Tick + context.Options.StopTicks;
-        parts.Autopilot.OnStopping();
-        parts.Shutdown.Stop();
+        _deadlineTick ??= _state.CurrentTick + context.Options.StopTicks;
+        components.Autopilot.OnStopping();
+        components.Shutdown.Stop();
     }
 
     /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
@@ -72,14 +75,14 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
             return;
         Reason = reason;
         FailRequests(reason);
-        parts.Repair?.Stop();
+        components.ActiveRepair?.Stop();
         context.Observer.Stopped(reason);
     }
 
     /// <summary>Stops the member and returns true if this build does not support a configuration's format.</summary>
     public bool StopIfUnsupported(Configuration configuration)
     {
-        if (parts.Membership.Formats.CheckSupported(configuration) is not { } refusal)
+        if (components.Membership.FormatTracker.CheckSupported(configuration) is not { } refusal)
             return false;
         Stop(refusal);
         return true;
@@ -89,8 +92,8 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
     public void FailRequests(RaftKvException reason)
     {
         _requests.FailAll(reason);
-        parts.Membership.Stop(reason);
-        parts.SnapshotTransfer.Stop();
+        components.Membership.Stop(reason);
+        components.SnapshotCoordinator.Stop();
     }
 
     /// <summary>
@@ -107,16 +110,17 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
         _requests.Proposals.RefuseUnsent(refusal);
         _requests.Reads.RefuseUnsent(refusal);
         AdvanceShutdown();
-        if (parts.Shutdown.MustKeepRunning)
+        if (components.Shutdown.MustKeepRunning)
         {
-            _deadlineTick = _state.Tick + context.Options.StopTicks;
+            _deadlineTick = _state.CurrentTick + context.Options.StopTicks;
             return;
         }
-        bool isReleased = parts.Autopilot.MayExit || _requests.CatchUp.IsIsolated || !parts.Membership.Configuration.IsMember(context.Options.Self);
+        bool mayExit = components.Autopilot.MayExit || _requests.CatchUp.IsIsolated
+            || !components.Membership.Configuration.IsMember(context.Options.Self);
         bool isNeededForQuorum = AwaitsReplacement;
         bool canStop = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
-            && (parts.Shutdown.IsComplete || (isReleased && _requests.HandOver.TryFinishForStop(context.Core)));
-        if (canStop || (_state.Tick >= _deadlineTick && (!isNeededForQuorum || _state.Tick >= _graceEndsAt)))
+            && (components.Shutdown.IsComplete || (mayExit && _requests.LeadershipTransfers.TryFinishForStop(context.Core)));
+        if (canStop || (_state.CurrentTick >= _deadlineTick && (!isNeededForQuorum || _state.CurrentTick >= _gracePeriodEndTick)))
             Stop(StopReasons.Stopped());
         else
             _requests.MustResubmit |= context.Core.HasReady;
@@ -136,14 +140,14 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
     }
 
     // Whether the quorum depends on this voter until a learner replaces it. No learner can do that if all members are shutting down.
-    private bool AwaitsReplacement => parts.Autopilot.IsNeededForQuorum && !parts.Shutdown.AreAllStopping;
+    private bool AwaitsReplacement => components.Autopilot.IsNeededForQuorum && !components.Shutdown.AreAllStopping;
 
     // The leader hint for rejected requests: the current leader, or the transfer target if this member leads.
     private NodeId? LeaderHint
     {
         get
         {
-            NodeId leader = _state.Leader == context.Options.Self ? _requests.HandOver.Target : _state.Leader;
+            NodeId leader = _state.Leader == context.Options.Self ? _requests.LeadershipTransfers.Target : _state.Leader;
             return leader == NodeId.None ? null : leader;
         }
     }

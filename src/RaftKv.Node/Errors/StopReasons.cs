@@ -38,8 +38,8 @@ internal static class StopReasons
     }
 
     /// <summary>No other member has the missing entries, or too many members were damaged at once.</summary>
-    public static RaftKvException IrreparableLog(string lost) => new(
-        $"The log is damaged and lacks {lost}. No other member can repair it, or too few members are intact. Nothing was deleted. "
+    public static RaftKvException IrreparableLog(string lossDescription) => new(
+        $"The log is damaged and lacks {lossDescription}. No other member can repair it, or too few members are intact. Nothing was deleted. "
         + "Put back an intact copy of the file, start the intact members, or restore the cluster from a backup.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
@@ -58,17 +58,17 @@ internal static class StopReasons
     /// <param name="position">The entry at which the states were compared.</param>
     /// <param name="slice">A description of the slice.</param>
     /// <param name="isUnreadable">Whether the state could not be read.</param>
-    /// <param name="rebuilds">The number of rebuilds so far.</param>
-    public static RaftKvException DivergesAgain(NodeId node, LogPosition position, string slice, bool isUnreadable, int rebuilds) => new(
+    /// <param name="rebuildCount">The number of rebuilds so far.</param>
+    public static RaftKvException DivergesAgain(NodeId node, LogPosition position, string slice, bool isUnreadable, int rebuildCount) => new(
         $"The state of member {node} differs from that of the majority as of entry {position}, in the slice that begins {slice}. The state was "
-        + $"rebuilt {rebuilds} times since it was last verified completely. Either the state machine is not deterministic, or the CPU, "
+        + $"rebuilt {rebuildCount} times since it was last verified completely. Either the state machine is not deterministic, or the CPU, "
         + "memory or disk of this member is faulty. Check the state machine and the hardware, and restart the member. The restart rebuilds the state "
         + "again.",
         WriteOutcome.NotApplied) { Error = isUnreadable ? RaftKvError.Storage : RaftKvError.Faulted };
 
-    public static RaftKvException DamagedAgain(NodeId node, StorageCorruptException damage, int rebuilds) => new(
-        $"The state of member {node} is damaged ({damage.Message}), and was rebuilt {rebuilds} times since it was last verified completely. Check "
-        + "the disk and the memory, and restart the member. The restart rebuilds the state again.",
+    public static RaftKvException DamagedAgain(NodeId node, StorageCorruptException damage, int rebuildCount) => new(
+        $"The state of member {node} is damaged ({damage.Message}), and was rebuilt {rebuildCount} times since it was last verified completely. "
+        + "Check the disk and the memory, and restart the member. The restart rebuilds the state again.",
         WriteOutcome.NotApplied, null, damage) { Error = RaftKvError.Storage };
 
     /// <summary>A state machine without snapshots cannot be rebuilt.</summary>
@@ -85,9 +85,9 @@ internal static class StopReasons
     /// <summary>Wraps a worker's exception. A storage failure keeps its own message, which includes the file.</summary>
     public static RaftKvException From(Exception exception) => exception switch
     {
-        RaftKvException known => known,
-        StorageException storage => new RaftKvException(
-            $"The node faulted because its storage failed: {storage.Message}", WriteOutcome.NotApplied, null, storage)
+        RaftKvException raftKvException => raftKvException,
+        StorageException storageException => new RaftKvException(
+            $"The node faulted because its storage failed: {storageException.Message}", WriteOutcome.NotApplied, null, storageException)
         { Error = RaftKvError.Storage },
         _ => new RaftKvException($"The node faulted: {exception.Message}", WriteOutcome.NotApplied, null, exception) { Error = RaftKvError.Faulted },
     };

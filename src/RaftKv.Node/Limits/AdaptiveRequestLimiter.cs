@@ -16,25 +16,25 @@ internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memory)
     private const int ScaleDenominator = 64;
     private const int ScaleGrowthPerTick = 4;
 
-    private long _bytes;
-    private long _count;
+    private long _inFlightBytes;
+    private long _inFlightCount;
 
     // The fraction of the limits that currently applies, in parts of ScaleDenominator.
     private int _scaleNumerator = ScaleDenominator;
 
     /// <summary>The approximate number of requests in flight.</summary>
-    public long Count => Volatile.Read(ref _count);
+    public long Count => Volatile.Read(ref _inFlightCount);
 
     public bool TryEnter(int payloadBytes)
     {
         long bytes = OverheadBytes + payloadBytes;
         int scaleNumerator = Volatile.Read(ref _scaleNumerator);
-        long count = Interlocked.Increment(ref _count);
-        long groupBytes = Interlocked.Add(ref _bytes, bytes);
+        long count = Interlocked.Increment(ref _inFlightCount);
+        long groupBytes = Interlocked.Add(ref _inFlightBytes, bytes);
         long freeBytes = memory.BytesMax - memory.UsedBytes;
-        bool fits = count == 1
+        bool isWithinLimits = count == 1
             || (count <= countMax * scaleNumerator / ScaleDenominator && groupBytes <= freeBytes / ScaleDenominator * scaleNumerator);
-        if (fits && memory.TryReserve(bytes))
+        if (isWithinLimits && memory.TryReserve(bytes))
             return true;
         DecrementCounters(bytes);
         return false;
@@ -55,7 +55,7 @@ internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memory)
 
     private void DecrementCounters(long bytes)
     {
-        Interlocked.Decrement(ref _count);
-        Interlocked.Add(ref _bytes, -bytes);
+        Interlocked.Decrement(ref _inFlightCount);
+        Interlocked.Add(ref _inFlightBytes, -bytes);
     }
 }

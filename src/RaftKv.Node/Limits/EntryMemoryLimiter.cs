@@ -24,21 +24,21 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
 
     // The apply limit of a group that has the host to itself.
     private readonly long _applyBytesMax = Math.Min(8 * 1024 * 1024, cachedBytesMax / 4 / ApplyLimitFactor);
-    private readonly MemoryQuota _cached = new(cachedBytesMax);
-    private readonly MemoryQuota _unwritten = new(unwrittenBytesMax);
+    private readonly MemoryQuota _cachedEntriesQuota = new(cachedBytesMax);
+    private readonly MemoryQuota _unwrittenEntriesQuota = new(unwrittenBytesMax);
     private int _groupCount;
 
     /// <summary>The limit for entries that are already on disk, in bytes.</summary>
-    public long CachedBytesMax => _cached.BytesMax;
+    public long CachedBytesMax => _cachedEntriesQuota.BytesMax;
 
     /// <summary>The memory used by entries that are already on disk, in bytes.</summary>
-    public long CachedBytes => _cached.UsedBytes;
+    public long CachedBytes => _cachedEntriesQuota.UsedBytes;
 
     /// <summary>The limit for entries that are not yet on disk, in bytes.</summary>
-    public long UnwrittenBytesMax => _unwritten.BytesMax;
+    public long UnwrittenBytesMax => _unwrittenEntriesQuota.BytesMax;
 
     /// <summary>The bytes of entries that are not yet on disk.</summary>
-    public long UnwrittenBytes => _unwritten.UsedBytes;
+    public long UnwrittenBytes => _unwrittenEntriesQuota.UsedBytes;
 
     /// <summary>Whether the disk's backlog is so large that no group accepts entries.</summary>
     public bool IsFull => UnwrittenBytes >= SingleGroupUnwrittenBytesMax;
@@ -57,27 +57,27 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
     /// <param name="usage">The group's current usage.</param>
     public EntryLimits LimitsFor(in GroupMemoryUsage usage)
     {
-        int groups = Math.Max(1, Volatile.Read(ref _groupCount));
-        long window = cachedBytesMax / 4 / groups;
-        long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyLimitFactor / groups);
+        int groupCount = Math.Max(1, Volatile.Read(ref _groupCount));
+        long windowBytes = cachedBytesMax / 4 / groupCount;
+        long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyLimitFactor / groupCount);
         long freeBytes = cachedBytesMax / 2 - (CachedBytes - usage.CachedBytes);
-        long unwritten = SingleGroupUnwrittenBytesMax - (UnwrittenBytes - usage.UnwrittenBytes);
+        long unwrittenBytesAllowed = SingleGroupUnwrittenBytesMax - (UnwrittenBytes - usage.UnwrittenBytes);
         return new EntryLimits(
-            Math.Min(WindowBytesMax, window),
+            Math.Min(WindowBytesMax, windowBytes),
             Math.Clamp(freeBytes / 2 / ApplyLimitFactor, minApplyBytes, Math.Max(minApplyBytes, _applyBytesMax)),
-            Math.Max(0, groups == 1 ? unwritten : unwritten / 2));
+            Math.Max(0, groupCount == 1 ? unwrittenBytesAllowed : unwrittenBytesAllowed / 2));
     }
 
     /// <summary>Whether a group's limit is lower than it would be without other groups.</summary>
     public bool IsApplyLimitReduced(in EntryLimits limits) => limits.ApplyBytes < _applyBytesMax;
 
     /// <summary>Updates a group's usage.</summary>
-    public void UpdateUsage(ref GroupMemoryUsage usage, in GroupMemoryUsage current)
+    public void UpdateUsage(ref GroupMemoryUsage usage, in GroupMemoryUsage currentUsage)
     {
-        if (current.CachedBytes != usage.CachedBytes)
-            _cached.Reserve(current.CachedBytes - usage.CachedBytes);
-        if (current.UnwrittenBytes != usage.UnwrittenBytes)
-            _unwritten.Reserve(current.UnwrittenBytes - usage.UnwrittenBytes);
-        usage = current;
+        if (currentUsage.CachedBytes != usage.CachedBytes)
+            _cachedEntriesQuota.Reserve(currentUsage.CachedBytes - usage.CachedBytes);
+        if (currentUsage.UnwrittenBytes != usage.UnwrittenBytes)
+            _unwrittenEntriesQuota.Reserve(currentUsage.UnwrittenBytes - usage.UnwrittenBytes);
+        usage = currentUsage;
     }
 }

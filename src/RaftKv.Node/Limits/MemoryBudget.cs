@@ -20,29 +20,29 @@ internal sealed class MemoryBudget
     public MemoryBudget(long bytesMax, int payloadBytesMax)
     {
         long partBytes = bytesMax / PartCount;
-        Requests = new MemoryQuota(4 * partBytes);
+        RequestQuota = new MemoryQuota(4 * partBytes);
         SendQueuesBytesMax = 3 * partBytes;
-        ReceivedMessages = new MemoryQuota(2 * partBytes);
-        LogReads = new MemoryQuota(2 * partBytes);
-        Entries = new EntryMemoryLimiter(
+        ReceivedMessageQuota = new MemoryQuota(2 * partBytes);
+        LogReadQuota = new MemoryQuota(2 * partBytes);
+        EntryLimiter = new EntryMemoryLimiter(
             cachedBytesMax: 3 * partBytes, unwrittenBytesMax: 2 * partBytes, MinimumMemoryCalculator.BatchBytesMax(payloadBytesMax));
     }
 
     /// <summary>Pending requests: proposals with their commands, and reads.</summary>
-    public MemoryQuota Requests { get; }
+    public MemoryQuota RequestQuota { get; }
 
     /// <summary>The limit for the peers' send queues.</summary>
     public long SendQueuesBytesMax { get; }
 
     /// <summary>Messages that were received and not yet handled.</summary>
-    public MemoryQuota ReceivedMessages { get; }
+    public MemoryQuota ReceivedMessageQuota { get; }
 
     /// <summary>Entries that are being read from the log.</summary>
-    public MemoryQuota LogReads { get; }
+    public MemoryQuota LogReadQuota { get; }
 
     /// <summary>Entries that the groups' cores hold.</summary>
-    public EntryMemoryLimiter Entries { get; }
+    public EntryMemoryLimiter EntryLimiter { get; }
 
     /// <summary>Returns the smallest budget in which every share can hold the largest payload.</summary>
-    public static long MinimumBytes(int payloadBytesMax, int peers) => MinimumMemoryCalculator.RequiredBytes(payloadBytesMax, peers);
+    public static long MinimumBytes(int payloadBytesMax, int peerCount) => MinimumMemoryCalculator.RequiredBytes(payloadBytesMax, peerCount);
 }

@@ -17,13 +17,13 @@ internal sealed class MemoryQuota(long bytesMax)
     /// </summary>
     public bool TryReserve(long bytes)
     {
-        long used = UsedBytes;
-        while (used + bytes <= bytesMax)
+        long usedBytes = UsedBytes;
+        while (usedBytes + bytes <= bytesMax)
         {
-            long before = Interlocked.CompareExchange(ref _usedBytes, used + bytes, used);
-            if (before == used)
+            long observedUsedBytes = Interlocked.CompareExchange(ref _usedBytes, usedBytes + bytes, usedBytes);
+            if (observedUsedBytes == usedBytes)
                 return true;
-            used = before;
+            usedBytes = observedUsedBytes;
         }
         return false;
     }

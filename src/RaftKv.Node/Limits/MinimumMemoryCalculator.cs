@@ -10,8 +10,8 @@ internal static class MinimumMemoryCalculator
     private const int BatchCountMin = 16;
     private const int BatchesPerPeer = 6;
 
-    public static long RequiredBytes(int payloadBytesMax, int peers) =>
-        Math.Max(BatchCountMin, BatchesPerPeer * peers) * BatchBytesMax(payloadBytesMax);
+    public static long RequiredBytes(int payloadBytesMax, int peerCount) =>
+        Math.Max(BatchCountMin, BatchesPerPeer * peerCount) * BatchBytesMax(payloadBytesMax);
 
     public static long BatchBytesMax(int payloadBytesMax) => payloadBytesMax + SmallEntriesAllowanceBytes;
 }

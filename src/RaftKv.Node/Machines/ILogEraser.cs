@@ -19,7 +19,7 @@ internal interface ILogEraser
 
     /// <summary>Writes a checkpoint, and stops keeping entries for lagging members. Those members then need a snapshot.</summary>
     /// <param name="through">An applied command that was proposed after <see cref="BeginAsync"/>, and so follows all entries to erase.</param>
-    Task ReleaseAsync(LogIndex through);
+    Task ReleaseEntriesAsync(LogIndex through);
 
     /// <summary>Deletes the old bytes, and the damaged log files that were set aside.</summary>
     /// <returns>The paths of those damaged files, or null if the entries are still needed.</returns>

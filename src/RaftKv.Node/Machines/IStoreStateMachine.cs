@@ -13,7 +13,7 @@ internal interface IStoreStateMachine : IStateMachine
     StorageCorruptException? Damage { get; }
 
     /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
-    void AttachLogEraser(ILogEraser log);
+    void AttachLogEraser(ILogEraser logEraser);
 
     /// <summary>Opens a snapshot in the best encoding that every member can read while a machine format is active.</summary>
     IMachineSnapshot OpenSnapshot(int activeFormat);

@@ -27,22 +27,22 @@ internal static class CommandEnvelope
         return memory.AsMemory(0, HeaderBytes + payload.Length);
     }
 
-    public static void WriteHeader(Span<byte> envelope, NodeId origin, long session, long requestId)
+    public static void WriteHeader(Span<byte> envelope, NodeId origin, long sessionId, long requestId)
     {
         envelope[0] = Version;
         BinaryPrimitives.WriteInt64LittleEndian(envelope[1..], origin.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(envelope[9..], session);
+        BinaryPrimitives.WriteInt64LittleEndian(envelope[9..], sessionId);
         BinaryPrimitives.WriteInt64LittleEndian(envelope[17..], requestId);
     }
 
     /// <summary>Reads a header. Returns false if the bytes are not an envelope of a known version.</summary>
-    public static bool TryReadHeader(ReadOnlySpan<byte> envelope, out NodeId origin, out long session, out long requestId)
+    public static bool TryReadHeader(ReadOnlySpan<byte> envelope, out NodeId origin, out long sessionId, out long requestId)
     {
-        (origin, session, requestId) = (NodeId.None, 0, 0);
+        (origin, sessionId, requestId) = (NodeId.None, 0, 0);
         if (envelope.Length < HeaderBytes || envelope[0] != Version)
             return false;
         origin = new NodeId(BinaryPrimitives.ReadInt64LittleEndian(envelope[1..]));
-        session = BinaryPrimitives.ReadInt64LittleEndian(envelope[9..]);
+        sessionId = BinaryPrimitives.ReadInt64LittleEndian(envelope[9..]);
         requestId = BinaryPrimitives.ReadInt64LittleEndian(envelope[17..]);
         return true;
     }

@@ -13,14 +13,14 @@ public sealed class EntryRepair
     // The size limit of one repair response.
     private const long ResponseBytesMax = 1024 * 1024;
 
-    private readonly RaftGroupLog _group;
+    private readonly RaftGroupLog _groupLog;
     private readonly StateReplacement _replacement;
     private readonly WalBatch _batch = new();
 
-    internal EntryRepair(RaftGroupLog group, StateReplacement replacement) => (_group, _replacement) = (group, replacement);
+    internal EntryRepair(RaftGroupLog group, StateReplacement replacement) => (_groupLog, _replacement) = (group, replacement);
 
     /// <summary>The damage in the group's log. Until it is repaired, the store can be used only for the repair.</summary>
-    public GroupDamage Damage => _group.Damage;
+    public GroupDamage Damage => _groupLog.Damage;
 
     /// <summary>
     /// Checks whether the damage can be repaired. First resolves any installation that a crash interrupted. A sole member, or one whose log does not
@@ -35,9 +35,9 @@ public sealed class EntryRepair
         _replacement.ResolveUntrustedState(machine);
         if (Damage.IsNone)
             return Damage;
-        Configuration configuration = _group.LatestReadableConfiguration(_group.LastConfigurationIndex);
-        bool isSoleMember = configuration.Members() is [var only] && only == self;
-        bool canRepair = _group.Log.CanRepair;
+        Configuration configuration = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
+        bool isSoleMember = configuration.Members() is [var soleMember] && soleMember == self;
+        bool canRepair = _groupLog.Log.CanRepair;
         if ((isSoleMember || !canRepair) && TryRelease(machine))
             return Damage;
         bool canPeersRepair = !isSoleMember && ((canRepair && !Damage.IsDoubtful) || HasQuorumWithout(configuration, [self]));
@@ -54,10 +54,10 @@ public sealed class EntryRepair
 
         bool HasQuorumWithout(ReadOnlySpan<NodeId> voters)
         {
-            int remaining = 0;
+            int remainingVoterCount = 0;
             foreach (NodeId voter in voters)
-                remaining += excluded.Contains(voter) ? 0 : 1;
-            return voters.IsEmpty || remaining > voters.Length / 2;
+                remainingVoterCount += excluded.Contains(voter) ? 0 : 1;
+            return voters.IsEmpty || remainingVoterCount > voters.Length / 2;
         }
     }
 
@@ -68,28 +68,29 @@ public sealed class EntryRepair
     /// <param name="machineApplied">The last command that the state machine has applied.</param>
     public RaftRestore RestoreMeanwhile(LogPosition machineApplied)
     {
-        LogPosition start = machineApplied.Index > _group.State.Base.Index ? machineApplied : _group.State.Base;
-        Term term = _group.State.HardState.Term > start.Term ? _group.State.HardState.Term : start.Term;
+        LogPosition newBase = machineApplied.Index > _groupLog.State.BasePosition.Index ? machineApplied : _groupLog.State.BasePosition;
+        Term term = _groupLog.State.HardState.Term > newBase.Term ? _groupLog.State.HardState.Term : newBase.Term;
         return new RaftRestore
         {
-            HardState = new HardState(term, NodeId.None, start.Index),
-            Base = start,
-            Configuration = LatestConfigurationWithCommittedIdentity(LogIndex.Max(_group.State.HardState.Commit, start.Index)),
-            Last = start.Index,
-            Applied = start.Index,
+            HardState = new HardState(term, NodeId.None, newBase.Index),
+            Base = newBase,
+            Configuration = LatestConfigurationWithCommittedIdentity(LogIndex.Max(_groupLog.State.HardState.Commit, newBase.Index)),
+            Last = newBase.Index,
+            Applied = newBase.Index,
         };
     }
 
     // Returns the newest configuration, but with the committed identity, because the core treats the result as committed. An identity that only a
     // deposed leader appended would make the other members mistake this one for a member of another cluster.
-    private Configuration LatestConfigurationWithCommittedIdentity(LogIndex committed)
+    private Configuration LatestConfigurationWithCommittedIdentity(LogIndex commitIndex)
     {
-        Configuration newest = _group.LatestReadableConfiguration(_group.LastConfigurationIndex);
-        Configuration known = _group.LatestReadableConfiguration(committed);
-        return newest.Identity == known.Identity ? newest : new Configuration(
-            newest.Voters, newest.VotersOutgoing, newest.Learners, newest.LearnersNext, newest.AutoLeave, newest.Joining, newest.Witnesses,
-            newest.Incarnations, newest.Addresses, newest.Format)
-        { Identity = known.Identity, HasChanged = known.HasChanged };
+        Configuration latestConfiguration = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
+        Configuration committedConfiguration = _groupLog.LatestReadableConfiguration(commitIndex);
+        return latestConfiguration.Identity == committedConfiguration.Identity ? latestConfiguration : new Configuration(
+            latestConfiguration.Voters, latestConfiguration.VotersOutgoing, latestConfiguration.Learners, latestConfiguration.LearnersNext,
+            latestConfiguration.AutoLeave, latestConfiguration.Joining, latestConfiguration.Witnesses,
+            latestConfiguration.Incarnations, latestConfiguration.Addresses, latestConfiguration.Format)
+        { Identity = committedConfiguration.Identity, HasChanged = committedConfiguration.HasChanged };
     }
 
     /// <summary>
@@ -99,7 +100,7 @@ public sealed class EntryRepair
     /// <param name="self">This member's ID.</param>
     /// <param name="machineApplied">The last command that the state machine has applied, which is therefore committed.</param>
     public bool IsRemoved(NodeId self, LogPosition machineApplied) =>
-        !Damage.IsNone && _group.IsRemoved(self, LogIndex.Max(_group.State.HardState.Commit, machineApplied.Index));
+        !Damage.IsNone && _groupLog.IsRemoved(self, LogIndex.Max(_groupLog.State.HardState.Commit, machineApplied.Index));
 
     /// <summary>
     /// Releases the log through the state machine's durable position, if that covers all missing entries. Use it only if no other member could need
@@ -109,19 +110,20 @@ public sealed class EntryRepair
     /// <returns>Whether the damage is gone.</returns>
     public bool TryRelease(LogPosition machineDurable)
     {
-        long through = machineDurable.Index.Value;
-        if (Damage.IsDoubtful || Damage.Holes.Any(hole => hole.Last.Value > through) || through > _group.Log.LastIndex(_group.WalGroupId))
+        long durableIndex = machineDurable.Index.Value;
+        if (Damage.IsDoubtful || Damage.Holes.Any(hole => hole.Last.Value > durableIndex)
+            || durableIndex > _groupLog.Log.LastIndex(_groupLog.WalGroupId))
             return false;
         try
         {
-            _group.Release(machineDurable.Index, machineDurable);
+            _groupLog.Release(machineDurable.Index, machineDurable);
         }
         catch (Storage.StorageCorruptException)
         {
             // The log cannot be released, because the configuration at that position is among the missing entries.
             return false;
         }
-        _group.RefreshDamage();
+        _groupLog.RefreshDamage();
         return Damage.IsNone;
     }
 
@@ -130,21 +132,22 @@ public sealed class EntryRepair
     public RepairAnswer Serve(RepairAsk ask)
     {
         ArgumentNullException.ThrowIfNull(ask);
-        (long first, long last, long anchor) = (ask.Hole.First.Value, ask.Hole.Last.Value, ask.Hole.Anchor.Index.Value);
-        (WriteAheadLog log, long walGroupId) = (_group.Log, _group.WalGroupId);
-        List<WalEntry> stored = [];
-        bool hasEntries = first > _group.State.Base.Index.Value && first >= log.FirstIndex(walGroupId) && anchor <= log.LastIndex(walGroupId)
-            && log.Tag(walGroupId, anchor) == ask.Hole.Anchor.Term.Value;
+        (long firstIndex, long lastIndex, long anchorIndex) = (ask.Hole.First.Value, ask.Hole.Last.Value, ask.Hole.Anchor.Index.Value);
+        (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
+        List<WalEntry> walEntries = [];
+        bool hasEntries = firstIndex > _groupLog.State.BasePosition.Index.Value && firstIndex >= log.FirstIndex(walGroupId)
+            && anchorIndex <= log.LastIndex(walGroupId)
+            && log.Tag(walGroupId, anchorIndex) == ask.Hole.Anchor.Term.Value;
         try
         {
             if (hasEntries)
-                log.Read(walGroupId, first, last, ResponseBytesMax, stored);
+                log.Read(walGroupId, firstIndex, lastIndex, ResponseBytesMax, walEntries);
         }
         catch (Storage.StorageCorruptException)
         {
             // This log is damaged too, but the entries read before the damage are valid.
         }
-        return new RepairAnswer(ask.Group, ask.Hole, WalEntryConverter.ToRaftEntries(stored));
+        return new RepairAnswer(ask.Group, ask.Hole, WalEntryConverter.ToRaftEntries(walEntries));
     }
 
     /// <summary>Writes missing entries back into the log.</summary>
@@ -154,16 +157,16 @@ public sealed class EntryRepair
     {
         _batch.Clear();
         foreach (Entry entry in entries)
-            _batch.AddRepair(_group.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
-        _group.Log.Append(_batch);
-        _group.RefreshDamage();
+            _batch.AddRepair(_groupLog.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
+        _groupLog.Log.Append(_batch);
+        _groupLog.RefreshDamage();
     }
 
     /// <summary>Records that the log has lost entries, so that the member must be readmitted.</summary>
     public void Doubt()
     {
-        _group.Write(_group.State with { MayHaveLostData = true });
-        _group.RefreshDamage();
+        _groupLog.Write(_groupLog.State with { MayHaveLostData = true });
+        _groupLog.RefreshDamage();
     }
 
     /// <summary>
@@ -176,21 +179,21 @@ public sealed class EntryRepair
     /// <exception cref="Storage.StorageException">There is no room for the copies, or the log cannot be written.</exception>
     public IReadOnlyList<string> BeginAnew(long epoch, LogPosition machineApplied)
     {
-        IReadOnlyList<string> copies = _group.Log.CopyDamaged();
-        HardState hardState = _group.State.HardState;
+        IReadOnlyList<string> damagedFileCopies = _groupLog.Log.CopyDamaged();
+        HardState hardState = _groupLog.State.HardState;
         Term term = hardState.Term > machineApplied.Term ? hardState.Term : machineApplied.Term;
         NodeId vote = term == hardState.Term ? hardState.VotedFor : NodeId.None;
         // Keep the format that was active at the state machine's position, until the new log specifies another. If damage has destroyed that
         // information, later entries would be misread, so the state must first be replaced by a snapshot.
-        LogFormat? format = _group.FormatAt(machineApplied);
-        Configuration noMembers = format is { } known ? new Configuration([], format: known) : Configuration.Empty;
-        PersistedGroupState newState = new(new HardState(term, vote, machineApplied.Index), machineApplied, noMembers)
+        LogFormat? format = _groupLog.FormatAt(machineApplied);
+        Configuration emptyConfiguration = format is { } knownFormat ? new Configuration([], format: knownFormat) : Configuration.Empty;
+        PersistedGroupState newState = new(new HardState(term, vote, machineApplied.Index), machineApplied, emptyConfiguration)
         {
             Epoch = epoch,
-            NeedsStateRebuild = _group.State.NeedsStateRebuild || format is null,
-            RebuildCount = _group.State.RebuildCount,
+            NeedsStateRebuild = _groupLog.State.NeedsStateRebuild || format is null,
+            RebuildCount = _groupLog.State.RebuildCount,
         };
-        _group.MoveTo(WalGroupIdMapper.FindUnused(_group.Log), newState);
-        return copies;
+        _groupLog.MoveTo(WalGroupIdMapper.FindUnused(_groupLog.Log), newState);
+        return damagedFileCopies;
     }
 }

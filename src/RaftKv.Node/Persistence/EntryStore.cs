@@ -15,7 +15,7 @@ public sealed class EntryStore
 {
     private const long ReadBytesMax = 4 * 1024 * 1024;
 
-    private readonly RaftGroupLog _group;
+    private readonly RaftGroupLog _groupLog;
     private readonly WalBatch _batch = new();
 
     /// <summary>Opens a group in an open log.</summary>
@@ -26,14 +26,14 @@ public sealed class EntryStore
     public EntryStore(WriteAheadLog log, GroupId group, Configuration founding)
     {
         ArgumentNullException.ThrowIfNull(log);
-        _group = new RaftGroupLog(log, group, founding);
-        Replacement = new StateReplacement(_group);
-        Repair = new EntryRepair(_group, Replacement);
-        NewClusterWriter = new NewClusterLogWriter(_group);
+        _groupLog = new RaftGroupLog(log, group, founding);
+        Replacement = new StateReplacement(_groupLog);
+        Repair = new EntryRepair(_groupLog, Replacement);
+        NewClusterWriter = new NewClusterLogWriter(_groupLog);
     }
 
     /// <summary>Whether nothing has ever been stored for the group.</summary>
-    public bool IsFresh => _group.IsFresh;
+    public bool IsFresh => _groupLog.IsFresh;
 
     /// <summary>Detects and repairs damage in the group's log.</summary>
     public EntryRepair Repair { get; }
@@ -42,7 +42,7 @@ public sealed class EntryStore
     public StateReplacement Replacement { get; }
 
     /// <summary>The group's members, or null if none are recorded or the log is damaged.</summary>
-    internal PersistedMembership? LoggedMembers => IsFresh || !Repair.Damage.IsNone ? null : _group.ReadMembership();
+    internal PersistedMembership? MembershipInLog => IsFresh || !Repair.Damage.IsNone ? null : _groupLog.ReadMembership();
 
     /// <summary>Starts the group in a new cluster, or moves it to another one.</summary>
     internal NewClusterLogWriter NewClusterWriter { get; }
@@ -54,18 +54,18 @@ public sealed class EntryStore
     /// <param name="host">The process's incarnation.</param>
     public long Incarnation(long host)
     {
-        long incarnation = host ^ _group.State.Epoch;
+        long incarnation = host ^ _groupLog.State.Epoch;
         return incarnation == 0 ? host : incarnation;
     }
 
     /// <summary>The configuration at the log's base.</summary>
-    public Configuration Configuration => _group.State.Configuration;
+    public Configuration Configuration => _groupLog.State.Configuration;
 
     /// <summary>The last entry that the log no longer holds, regardless of the state machine's position.</summary>
-    public LogPosition Base => _group.State.Base;
+    public LogPosition Base => _groupLog.State.BasePosition;
 
     /// <summary>The last durable entry.</summary>
-    internal LogIndex LastIndex => new(_group.Log.LastIndex(_group.WalGroupId));
+    internal LogIndex LastIndex => new(_groupLog.Log.LastIndex(_groupLog.WalGroupId));
 
     /// <summary>Returns the state that the core starts from. First completes or abandons any installation that a crash interrupted.</summary>
     /// <param name="self">This member's ID.</param>
@@ -76,42 +76,42 @@ public sealed class EntryStore
     public RaftRestore Restore(NodeId self, LogPosition machineApplied)
     {
         Replacement.ResolvePendingInstall(machineApplied);
-        (WriteAheadLog log, long walGroupId) = (_group.Log, _group.WalGroupId);
-        LogPosition start = _group.State.Base;
+        (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
+        LogPosition basePosition = _groupLog.State.BasePosition;
         // Finish releasing the log's prefix, in case a crash interrupted that.
-        if (log.FirstIndex(walGroupId) <= start.Index.Value)
-            log.Release(walGroupId, start.Index.Value);
-        LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(walGroupId)));
-        if (machineApplied.Index > last)
+        if (log.FirstIndex(walGroupId) <= basePosition.Index.Value)
+            log.Release(walGroupId, basePosition.Index.Value);
+        LogIndex lastIndex = LogIndex.Max(basePosition.Index, new LogIndex(log.LastIndex(walGroupId)));
+        if (machineApplied.Index > lastIndex)
         {
             throw RaftGroupLog.DamagedLogError(
-                $"Log entries are missing. The state machine has applied entry {machineApplied}, but the log ends at {last}.");
+                $"Log entries are missing. The state machine has applied entry {machineApplied}, but the log ends at {lastIndex}.");
         }
         // A witness has no state, so it needs no entries.
-        bool isWitness = _group.State.Configuration.IsWitness(self);
-        if (machineApplied.Index < start.Index && !isWitness)
+        bool isWitness = _groupLog.State.Configuration.IsWitness(self);
+        if (machineApplied.Index < basePosition.Index && !isWitness)
         {
             throw RaftGroupLog.DamagedLogError(
-                $"Log entries are missing. The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
+                $"Log entries are missing. The state machine needs the entries after {machineApplied}, but the log begins after {basePosition}.");
         }
-        if (last > start.Index && log.FirstIndex(walGroupId) > start.Index.Next.Value)
-            throw RaftGroupLog.DamagedLogError($"The log should begin after {start}, but its first entry is {log.FirstIndex(walGroupId)}.");
-        IReadOnlyList<ConfigurationEntry> configurations = _group.ReadConfigurations(last);
+        if (lastIndex > basePosition.Index && log.FirstIndex(walGroupId) > basePosition.Index.Next.Value)
+            throw RaftGroupLog.DamagedLogError($"The log should begin after {basePosition}, but its first entry is {log.FirstIndex(walGroupId)}.");
+        IReadOnlyList<ConfigurationEntry> configurations = _groupLog.ReadConfigurations(lastIndex);
         return new RaftRestore
         {
-            HardState = _group.State.HardState,
-            Base = start,
-            Configuration = _group.State.Configuration,
-            TermRuns = ReadTermStarts(start.Index, last),
-            Last = last,
-            Applied = LogIndex.Max(start.Index, machineApplied.Index),
+            HardState = _groupLog.State.HardState,
+            Base = basePosition,
+            Configuration = _groupLog.State.Configuration,
+            TermRuns = ReadTermStarts(basePosition.Index, lastIndex),
+            Last = lastIndex,
+            Applied = LogIndex.Max(basePosition.Index, machineApplied.Index),
             Configurations = configurations,
         };
     }
 
     /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
     /// <param name="self">The member.</param>
-    public LogIndex? AdmittedAt(NodeId self) => _group.AdmittedAt(self);
+    public LogIndex? AdmittedAt(NodeId self) => _groupLog.AdmittedAt(self);
 
     /// <summary>Makes the batches of some Readys durable, with one write and one flush.</summary>
     /// <param name="readys">In the order of their numbers.</param>
@@ -122,7 +122,7 @@ public sealed class EntryStore
     {
         _batch.Clear();
         Stage(readys, _batch);
-        _group.Log.Append(_batch);
+        _groupLog.Log.Append(_batch);
     }
 
     /// <summary>Adds the batches of some Readys to a WAL batch that other groups may share. The caller appends it to the log.</summary>
@@ -132,47 +132,49 @@ public sealed class EntryStore
     {
         ArgumentNullException.ThrowIfNull(readys);
         ArgumentNullException.ThrowIfNull(batch);
-        PersistedGroupState state = _group.State;
+        PersistedGroupState state = _groupLog.State;
         foreach (Ready ready in readys)
         {
-            if (ready.Persist is not { } persist)
+            if (ready.Persist is not { } persistRequest)
                 continue;
-            if (persist.HardState is { } hardState)
+            if (persistRequest.HardState is { } hardState)
             {
                 // A stored term or vote is never taken back.
-                HardState stored = state.HardState;
-                Invariant.Check(hardState.Term >= stored.Term);
-                Invariant.Check(hardState.Term > stored.Term || stored.VotedFor == NodeId.None || hardState.VotedFor == stored.VotedFor);
+                HardState storedHardState = state.HardState;
+                Invariant.Check(hardState.Term >= storedHardState.Term);
+                Invariant.Check(hardState.Term > storedHardState.Term || storedHardState.VotedFor == NodeId.None
+                    || hardState.VotedFor == storedHardState.VotedFor);
                 state = state with { HardState = hardState };
             }
-            Invariant.Check(persist.Entries.IsEmpty || (state.InstallingSnapshot is null && persist.Entries.Span[0].Index > state.Base.Index));
-            state = state.AfterAppend(persist.Entries.Span);
-            foreach (Entry entry in persist.Entries.Span)
-                batch.AddEntry(_group.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
+            Invariant.Check(persistRequest.Entries.IsEmpty
+                || (state.InstallingSnapshot is null && persistRequest.Entries.Span[0].Index > state.BasePosition.Index));
+            state = state.AfterAppend(persistRequest.Entries.Span);
+            foreach (Entry entry in persistRequest.Entries.Span)
+                batch.AddEntry(_groupLog.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         }
-        bool isChanged = !ReferenceEquals(state, _group.State);
-        if (isChanged || IsFresh && _group.Log.State(_group.WalGroupId).IsEmpty)
-            batch.SetState(_group.WalGroupId, state.Encode());
-        _group.State = state;
+        bool hasStateChanged = !ReferenceEquals(state, _groupLog.State);
+        if (hasStateChanged || IsFresh && _groupLog.Log.State(_groupLog.WalGroupId).IsEmpty)
+            batch.SetState(_groupLog.WalGroupId, state.Encode());
+        _groupLog.State = state;
     }
 
     /// <summary>Reads entries up to a size limit, but at least one. Returns fewer, or none, if the log was truncated in the meantime.</summary>
     public ReadOnlyMemory<Entry> Read(LogRange range)
     {
-        List<WalEntry> stored = [];
-        long last = Math.Min(range.Last.Value, _group.Log.LastIndex(_group.WalGroupId));
-        if (range.First.Value > last || range.First.Value < _group.Log.FirstIndex(_group.WalGroupId))
+        List<WalEntry> walEntries = [];
+        long lastIndex = Math.Min(range.Last.Value, _groupLog.Log.LastIndex(_groupLog.WalGroupId));
+        if (range.First.Value > lastIndex || range.First.Value < _groupLog.Log.FirstIndex(_groupLog.WalGroupId))
             return default;
         try
         {
-            _group.Log.Read(_group.WalGroupId, range.First.Value, last, Math.Min(ReadBytesMax, range.BytesMax), stored);
+            _groupLog.Log.Read(_groupLog.WalGroupId, range.First.Value, lastIndex, Math.Min(ReadBytesMax, range.BytesMax), walEntries);
         }
         catch (ArgumentOutOfRangeException)
         {
             // A truncation or release has changed the log since the range was checked. The core requests the remaining entries again.
             return default;
         }
-        return WalEntryConverter.ToRaftEntries(stored);
+        return WalEntryConverter.ToRaftEntries(walEntries);
     }
 
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
@@ -180,20 +182,20 @@ public sealed class EntryStore
     /// <returns>The position after which the log now begins.</returns>
     public LogPosition Release(LogIndex through)
     {
-        LogPosition start = new(new Term(_group.Log.Tag(_group.WalGroupId, through.Value)), through);
-        _group.Release(through, start);
-        return start;
+        LogPosition basePosition = new(new Term(_groupLog.Log.Tag(_groupLog.WalGroupId, through.Value)), through);
+        _groupLog.Release(through, basePosition);
+        return basePosition;
     }
 
-    private List<LogPosition> ReadTermStarts(LogIndex start, LogIndex last)
+    private List<LogPosition> ReadTermStarts(LogIndex baseIndex, LogIndex lastIndex)
     {
         List<LogPosition> termStarts = [];
-        if (last == start)
+        if (lastIndex == baseIndex)
             return termStarts;
-        foreach ((long firstIndex, long tag) in _group.Log.TagRuns(_group.WalGroupId))
+        foreach ((long firstIndex, long tag) in _groupLog.Log.TagRuns(_groupLog.WalGroupId))
         {
             // The log may still hold released entries, so a run that spans the base is clipped to start after it.
-            LogPosition termStart = new(new Term(tag), LogIndex.Max(new LogIndex(firstIndex), start.Next));
+            LogPosition termStart = new(new Term(tag), LogIndex.Max(new LogIndex(firstIndex), baseIndex.Next));
             if (termStarts.Count > 0 && termStarts[^1].Index == termStart.Index)
                 termStarts[^1] = termStart;
             else

@@ -11,8 +11,8 @@ public sealed class GroupDamage
 {
     private const int LocationsListedMax = 4;
 
-    private GroupDamage(IReadOnlyList<LogHole> holes, bool isDoubtful, LogIndex configurationsThrough, string locations) =>
-        (Holes, IsDoubtful, ConfigurationsThrough, Places) = (holes, isDoubtful, configurationsThrough, locations);
+    private GroupDamage(IReadOnlyList<LogHole> holes, bool mayHaveLostData, LogIndex configurationsThrough, string locations) =>
+        (Holes, IsDoubtful, ConfigurationsThrough, Places) = (holes, mayHaveLostData, configurationsThrough, locations);
 
     /// <summary>No damage.</summary>
     public static GroupDamage None { get; } = new([], false, LogIndex.Zero, "");
@@ -36,70 +36,70 @@ public sealed class GroupDamage
     public string Places { get; }
 
     /// <summary>Determines a group's damage in an open log.</summary>
-    internal static GroupDamage Of(WriteAheadLog log, long group, PersistedGroupState state)
+    internal static GroupDamage Of(WriteAheadLog log, long walGroupId, PersistedGroupState state)
     {
         if (log.Recovery.Damage.Count == 0 && !state.MayHaveLostData)
             return None;
-        long first = Math.Max(log.FirstIndex(group), state.Base.Index.Value + 1);
-        long last = log.LastIndex(group);
-        bool lacksBeginning = last > state.Base.Index.Value && first > state.Base.Index.Value + 1;
-        List<(long First, long Last)> missing = FindMissingRanges(log, group, first, last);
+        long firstIndex = Math.Max(log.FirstIndex(walGroupId), state.BasePosition.Index.Value + 1);
+        long lastIndex = log.LastIndex(walGroupId);
+        bool lacksBeginning = lastIndex > state.BasePosition.Index.Value && firstIndex > state.BasePosition.Index.Value + 1;
+        List<(long First, long Last)> missingRanges = FindMissingRanges(log, walGroupId, firstIndex, lastIndex);
         List<LogHole> holes = [];
         bool lacksEnd = false;
-        foreach ((long from, long to) in missing)
+        foreach ((long firstMissingIndex, long lastMissingIndex) in missingRanges)
         {
-            if (AnchorOf(log, group, to, last) is { } anchor)
-                holes.Add(new LogHole(new LogIndex(from), new LogIndex(to), anchor));
+            if (AnchorOf(log, walGroupId, lastMissingIndex, lastIndex) is { } anchor)
+                holes.Add(new LogHole(new LogIndex(firstMissingIndex), new LogIndex(lastMissingIndex), anchor));
             else
                 lacksEnd = true;
         }
-        bool isDoubtful = state.MayHaveLostData || lacksBeginning || lacksEnd;
-        if (holes.Count == 0 && !isDoubtful)
+        bool mayHaveLostData = state.MayHaveLostData || lacksBeginning || lacksEnd;
+        if (holes.Count == 0 && !mayHaveLostData)
             return None;
-        LogIndex lastConfigurationIndex = state.ConfigurationIndexes.Length == 0 ? state.Base.Index : state.ConfigurationIndexes[^1];
-        return new GroupDamage(holes, isDoubtful, lastConfigurationIndex, Describe(log, group, missing, isDoubtful));
+        LogIndex lastConfigurationIndex = state.ConfigurationIndexes.Length == 0 ? state.BasePosition.Index : state.ConfigurationIndexes[^1];
+        return new GroupDamage(holes, mayHaveLostData, lastConfigurationIndex, Describe(log, walGroupId, missingRanges, mayHaveLostData));
     }
 
-    private static LogPosition? AnchorOf(WriteAheadLog log, long group, long lastLostIndex, long last)
+    private static LogPosition? AnchorOf(WriteAheadLog log, long walGroupId, long lastLostIndex, long lastIndex)
     {
-        for (long index = lastLostIndex; index <= Math.Min(lastLostIndex + 1, last); index++)
+        for (long index = lastLostIndex; index <= Math.Min(lastLostIndex + 1, lastIndex); index++)
         {
-            if (log.Tag(group, index) is not WriteAheadLog.UnknownTag and var tag)
-                return new LogPosition(new Term(tag), new LogIndex(index));
+            if (log.Tag(walGroupId, index) is not WriteAheadLog.UnknownTag and var termTag)
+                return new LogPosition(new Term(termTag), new LogIndex(index));
         }
         return null;
     }
 
     // Damaged entries may have been released, overwritten or repaired since they were found.
-    private static List<(long First, long Last)> FindMissingRanges(WriteAheadLog log, long group, long first, long last)
+    private static List<(long First, long Last)> FindMissingRanges(WriteAheadLog log, long walGroupId, long firstIndex, long lastIndex)
     {
-        SortedSet<long> indexes = [];
-        foreach (WalLoss loss in log.Recovery.Damage.SelectMany(damage => damage.Lost).Where(loss => loss.Group == group))
+        SortedSet<long> missingIndexes = [];
+        foreach (WalLoss loss in log.Recovery.Damage.SelectMany(damage => damage.Lost).Where(loss => loss.Group == walGroupId))
         {
-            for (long index = Math.Max(first, loss.FirstIndex); index <= Math.Min(last, loss.LastIndex); index++)
+            for (long index = Math.Max(firstIndex, loss.FirstIndex); index <= Math.Min(lastIndex, loss.LastIndex); index++)
             {
-                if (!IsReadable(log, group, index))
-                    indexes.Add(index);
+                if (!IsReadable(log, walGroupId, index))
+                    missingIndexes.Add(index);
             }
         }
-        List<(long First, long Last)> missing = [];
-        foreach (long index in indexes)
+        List<(long First, long Last)> missingRanges = [];
+        foreach (long index in missingIndexes)
         {
-            if (missing.Count > 0 && missing[^1].Last == index - 1)
-                missing[^1] = (missing[^1].First, index);
+            if (missingRanges.Count > 0 && missingRanges[^1].Last == index - 1)
+                missingRanges[^1] = (missingRanges[^1].First, index);
             else
-                missing.Add((index, index));
+                missingRanges.Add((index, index));
         }
-        return missing;
+        return missingRanges;
     }
 
-    private static bool IsReadable(WriteAheadLog log, long group, long index)
+    private static bool IsReadable(WriteAheadLog log, long walGroupId, long index)
     {
-        if (log.Tag(group, index) == WriteAheadLog.UnknownTag)
+        if (log.Tag(walGroupId, index) == WriteAheadLog.UnknownTag)
             return false;
         try
         {
-            log.Read(group, index, index, long.MaxValue, []);
+            log.Read(walGroupId, index, index, long.MaxValue, []);
             return true;
         }
         catch (StorageCorruptException)
@@ -108,18 +108,18 @@ public sealed class GroupDamage
         }
     }
 
-    private static string Describe(WriteAheadLog log, long group, List<(long First, long Last)> missing, bool isDoubtful)
+    private static string Describe(WriteAheadLog log, long walGroupId, List<(long First, long Last)> missingRanges, bool mayHaveLostData)
     {
-        List<string> lost =
-            [.. missing.Select(range => range.First == range.Last ? $"entry {range.First}" : $"entries {range.First} to {range.Last}")];
-        if (LogDamageRecorder.WasPreviousLogLost(log) && log.State(group).IsEmpty)
-            return $"all entries of group {group} (the log could not be read and was set aside; its files end with .damaged)";
-        if (isDoubtful)
-            lost.Add("possibly newer entries or the term and vote");
+        List<string> lossDescriptions =
+            [.. missingRanges.Select(range => range.First == range.Last ? $"entry {range.First}" : $"entries {range.First} to {range.Last}")];
+        if (LogDamageRecorder.WasPreviousLogLost(log) && log.State(walGroupId).IsEmpty)
+            return $"all entries of group {walGroupId} (the log could not be read and was set aside; its files end with .damaged)";
+        if (mayHaveLostData)
+            lossDescriptions.Add("possibly newer entries or the term and vote");
         List<string> locations =
             [.. log.Recovery.Damage.Take(LocationsListedMax).Select(damage => $"{damage.File}, offset {damage.Offset}: {damage.What}")];
         if (log.Recovery.Damage.Count > LocationsListedMax)
             locations.Add($"and {log.Recovery.Damage.Count - LocationsListedMax} more");
-        return $"{string.Join(", ", lost)} of group {group} ({string.Join("; ", locations)})";
+        return $"{string.Join(", ", lossDescriptions)} of group {walGroupId} ({string.Join("; ", locations)})";
     }
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Persistence;
 internal static class LogDamageRecorder
 {
     // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was quarantined (renamed).
-    private const long MarkerGroup = long.MaxValue;
+    private const long MarkerWalGroupId = long.MaxValue;
     private const int MarkerBytes = 9;
 
     /// <summary>Marks the groups that may have lost an unknown amount of data, and records whether a whole group may have been lost.</summary>
@@ -23,33 +23,34 @@ internal static class LogDamageRecorder
     {
         bool isNewLog = log.Groups.Count == 0;
         WalBatch batch = new();
-        foreach (long group in log.Recovery.DoubtfulGroups.Where(group => group != MarkerGroup))
+        foreach (long group in log.Recovery.DoubtfulGroups.Where(group => group != MarkerWalGroupId))
         {
-            ReadOnlyMemory<byte> stored = log.State(group);
-            PersistedGroupState? state = stored.IsEmpty
+            ReadOnlyMemory<byte> encodedState = log.State(group);
+            PersistedGroupState? state = encodedState.IsEmpty
                 ? new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty)
-                : PersistedGroupState.Decode(stored.Span);
+                : PersistedGroupState.Decode(encodedState.Span);
             if (state is { MayHaveLostData: false })
                 batch.SetState(group, (state with { MayHaveLostData = true }).Encode());
         }
-        bool isLost = hasQuarantinedFiles && (isNewLog || WasPreviousLogLost(log));
-        if (log.Recovery.MayLackGroups || isLost != WasPreviousLogLost(log))
+        bool isLogLost = hasQuarantinedFiles && (isNewLog || WasPreviousLogLost(log));
+        if (log.Recovery.MayLackGroups || isLogLost != WasPreviousLogLost(log))
         {
             Span<byte> marker = stackalloc byte[MarkerBytes];
             BinaryPrimitives.WriteInt64LittleEndian(marker, epoch);
-            marker[^1] = isLost ? (byte)1 : (byte)0;
-            batch.SetState(MarkerGroup, marker);
+            marker[^1] = isLogLost ? (byte)1 : (byte)0;
+            batch.SetState(MarkerWalGroupId, marker);
         }
         log.Append(batch);
     }
 
     /// <summary>Whether an earlier log was quarantined as unreadable. It may have contained a group that this log lacks.</summary>
-    internal static bool WasPreviousLogLost(WriteAheadLog log) => log.State(MarkerGroup) is { Length: MarkerBytes } marker && marker.Span[^1] == 1;
+    internal static bool WasPreviousLogLost(WriteAheadLog log) =>
+        log.State(MarkerWalGroupId) is { Length: MarkerBytes } marker && marker.Span[^1] == 1;
 
     /// <summary>Returns the epoch for a group that is not in the log. It changes after any damage that may have destroyed a whole group.</summary>
     internal static long EpochForNewGroup(WriteAheadLog log)
     {
-        ReadOnlyMemory<byte> marker = log.State(MarkerGroup);
+        ReadOnlyMemory<byte> marker = log.State(MarkerWalGroupId);
         return marker.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(marker.Span);
     }
 }

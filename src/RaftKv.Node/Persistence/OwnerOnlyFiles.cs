@@ -10,20 +10,20 @@ namespace RaftKv;
 internal static class OwnerOnlyFiles
 {
     private const int BufferBytes = 1 << 16;
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const UnixFileMode OwnerOnlyMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>Durably creates a directory and any missing parents.</summary>
     public static void CreateDirectory(string path)
     {
-        string full = FullPath(path);
-        if (Directory.Exists(full))
+        string fullPath = FullPath(path);
+        if (Directory.Exists(fullPath))
             return;
-        string parent = Path.GetDirectoryName(full) ?? throw new IOException($"{full} does not exist.");
+        string parent = Path.GetDirectoryName(fullPath) ?? throw new IOException($"{fullPath} does not exist.");
         CreateDirectory(parent);
         if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(full);
+            Directory.CreateDirectory(fullPath);
         else
-            Directory.CreateDirectory(full, OwnerOnly | UnixFileMode.UserExecute);
+            Directory.CreateDirectory(fullPath, OwnerOnlyMode | UnixFileMode.UserExecute);
         FlushDirectory(parent);
     }
 
@@ -31,7 +31,7 @@ internal static class OwnerOnlyFiles
     public static FileStream Open(string path, FileStreamOptions options)
     {
         if (!OperatingSystem.IsWindows())
-            options.UnixCreateMode = OwnerOnly;
+            options.UnixCreateMode = OwnerOnlyMode;
         return new FileStream(path, options);
     }
 
@@ -60,10 +60,10 @@ internal static class OwnerOnlyFiles
             RetryingFileOperations.MoveDirectory(from, to);
         else
             RetryingFileOperations.Move(from, to, overwrite: true);
-        (string source, string target) = (Path.GetDirectoryName(FullPath(from))!, Path.GetDirectoryName(FullPath(to))!);
-        FlushDirectory(target);
-        if (source != target)
-            FlushDirectory(source);
+        (string sourceDirectory, string targetDirectory) = (Path.GetDirectoryName(FullPath(from))!, Path.GetDirectoryName(FullPath(to))!);
+        FlushDirectory(targetDirectory);
+        if (sourceDirectory != targetDirectory)
+            FlushDirectory(sourceDirectory);
     }
 
     /// <summary>Flushes a file to disk.</summary>

@@ -23,24 +23,25 @@ internal sealed record PendingSnapshotInstall(LogPosition Position, Configuratio
     }
 
     /// <summary>Consumes a length-prefixed record from the start of the span. A length of 0 yields null.</summary>
-    public static bool TryRead(ref ReadOnlySpan<byte> rest, out PendingSnapshotInstall? pending)
+    public static bool TryRead(ref ReadOnlySpan<byte> remainingBytes, out PendingSnapshotInstall? pending)
     {
         pending = null;
-        if (rest.Length < sizeof(int))
+        if (remainingBytes.Length < sizeof(int))
             return false;
-        int length = BinaryPrimitives.ReadInt32LittleEndian(rest);
-        rest = rest[sizeof(int)..];
+        int length = BinaryPrimitives.ReadInt32LittleEndian(remainingBytes);
+        remainingBytes = remainingBytes[sizeof(int)..];
         if (length == 0)
             return true;
-        if (length < FixedBytes || length > rest.Length
-            || !ConfigurationCodec.TryDecode(rest[FixedBytes..length], out Configuration configuration))
+        if (length < FixedBytes || length > remainingBytes.Length
+            || !ConfigurationCodec.TryDecode(remainingBytes[FixedBytes..length], out Configuration configuration))
         {
             return false;
         }
         LogPosition position = new(
-            new Term(BinaryPrimitives.ReadInt64LittleEndian(rest)), new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(rest[8..])));
+            new Term(BinaryPrimitives.ReadInt64LittleEndian(remainingBytes)),
+            new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(remainingBytes[8..])));
         pending = new PendingSnapshotInstall(position, configuration);
-        rest = rest[length..];
+        remainingBytes = remainingBytes[length..];
         return true;
     }
 }

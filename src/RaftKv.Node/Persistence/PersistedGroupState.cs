@@ -20,7 +20,7 @@ namespace RaftKv.Node.Persistence;
 /// Numbers are little-endian. Version 1 had nothing between the base and its configuration. Versions 1 and 2 had no flags, epoch or
 /// "moved to". The log's own checksum covers the blob.
 /// </remarks>
-internal sealed record PersistedGroupState(HardState HardState, LogPosition Base, Configuration Configuration)
+internal sealed record PersistedGroupState(HardState HardState, LogPosition BasePosition, Configuration Configuration)
 {
     private const byte Version = 3;
     private const int FixedBytes = 58;
@@ -28,11 +28,11 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
     private const int RaftFieldsBytes = 40;
     private const byte MayHaveLostDataFlag = 1;
     private const byte NeedsStateRebuildFlag = 2;
-    private const int RebuildsShift = 2;
-    private const byte FlagsMax = MayHaveLostDataFlag | NeedsStateRebuildFlag | (RebuildsMax << RebuildsShift);
+    private const int RebuildCountShift = 2;
+    private const byte FlagsMax = MayHaveLostDataFlag | NeedsStateRebuildFlag | (RebuildCountMax << RebuildCountShift);
 
     /// <summary>The count of rebuilds saturates at this value.</summary>
-    public const int RebuildsMax = 3;
+    public const int RebuildCountMax = 3;
 
     /// <summary>The entries after the base that carry configurations, ascending.</summary>
     public LogIndex[] ConfigurationIndexes { get; init; } = [];
@@ -62,28 +62,30 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
 
     public byte[] Encode()
     {
-        byte[] configuration = ConfigurationCodec.Encode(Configuration);
-        byte[] installing = InstallingSnapshot?.Encode() ?? [];
+        byte[] encodedConfiguration = ConfigurationCodec.Encode(Configuration);
+        byte[] encodedInstall = InstallingSnapshot?.Encode() ?? [];
         int indexesOffset = FixedBytes + sizeof(int);
         int installOffset = indexesOffset + ConfigurationIndexes.Length * sizeof(long);
-        byte[] bytes = new byte[installOffset + sizeof(int) + installing.Length + configuration.Length];
+        byte[] bytes = new byte[installOffset + sizeof(int) + encodedInstall.Length + encodedConfiguration.Length];
         bytes[0] = Version;
         bytes[1] =
-            (byte)((MayHaveLostData ? MayHaveLostDataFlag : 0) | (NeedsStateRebuild ? NeedsStateRebuildFlag : 0) | (RebuildCount << RebuildsShift));
+            (byte)((MayHaveLostData ? MayHaveLostDataFlag : 0) | (NeedsStateRebuild
+                ? NeedsStateRebuildFlag
+                : 0) | (RebuildCount << RebuildCountShift));
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Epoch);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), MovedToWalGroupId);
         Span<byte> raftFields = bytes.AsSpan(1 + RecoveryFieldsBytes);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields, HardState.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields[8..], HardState.VotedFor.Value);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields[16..], HardState.Commit.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(raftFields[24..], Base.Term.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(raftFields[32..], Base.Index.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[24..], BasePosition.Term.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[32..], BasePosition.Index.Value);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedBytes), ConfigurationIndexes.Length);
         for (int i = 0; i < ConfigurationIndexes.Length; i++)
             BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(indexesOffset + i * sizeof(long)), ConfigurationIndexes[i].Value);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(installOffset), installing.Length);
-        installing.CopyTo(bytes, installOffset + sizeof(int));
-        configuration.CopyTo(bytes, bytes.Length - configuration.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(installOffset), encodedInstall.Length);
+        encodedInstall.CopyTo(bytes, installOffset + sizeof(int));
+        encodedConfiguration.CopyTo(bytes, bytes.Length - encodedConfiguration.Length);
         return bytes;
     }
 
@@ -97,27 +99,28 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
         if (bytes.Length < FixedBytes - RecoveryFieldsBytes + recoveryFieldsBytes || (recoveryFieldsBytes > 0 && bytes[1] > FlagsMax))
             return null;
         ReadOnlySpan<byte> raftFields = bytes[(1 + recoveryFieldsBytes)..];
-        ReadOnlySpan<byte> rest = raftFields[RaftFieldsBytes..];
-        LogIndex[] indexes = [];
-        PendingSnapshotInstall? installing = null;
-        if (version > 1 && !(TryReadIndexes(ref rest, out indexes) && PendingSnapshotInstall.TryRead(ref rest, out installing)))
+        ReadOnlySpan<byte> remainingBytes = raftFields[RaftFieldsBytes..];
+        LogIndex[] configurationIndexes = [];
+        PendingSnapshotInstall? pendingInstall = null;
+        if (version > 1 && !(TryReadIndexes(ref remainingBytes, out configurationIndexes)
+            && PendingSnapshotInstall.TryRead(ref remainingBytes, out pendingInstall)))
             return null;
-        if (!ConfigurationCodec.TryDecode(rest, out Configuration configuration))
+        if (!ConfigurationCodec.TryDecode(remainingBytes, out Configuration configuration))
             return null;
         HardState hardState = new(
             new Term(BinaryPrimitives.ReadInt64LittleEndian(raftFields)),
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(raftFields[8..])),
             new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(raftFields[16..])));
-        LogPosition start = new(
+        LogPosition basePosition = new(
             new Term(BinaryPrimitives.ReadInt64LittleEndian(raftFields[24..])),
             new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(raftFields[32..])));
-        return new PersistedGroupState(hardState, start, configuration)
+        return new PersistedGroupState(hardState, basePosition, configuration)
         {
-            ConfigurationIndexes = indexes,
-            InstallingSnapshot = installing,
+            ConfigurationIndexes = configurationIndexes,
+            InstallingSnapshot = pendingInstall,
             MayHaveLostData = recoveryFieldsBytes > 0 && (bytes[1] & MayHaveLostDataFlag) != 0,
             NeedsStateRebuild = recoveryFieldsBytes > 0 && (bytes[1] & NeedsStateRebuildFlag) != 0,
-            RebuildCount = recoveryFieldsBytes > 0 ? bytes[1] >> RebuildsShift : 0,
+            RebuildCount = recoveryFieldsBytes > 0 ? bytes[1] >> RebuildCountShift : 0,
             Epoch = recoveryFieldsBytes > 0 ? BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]) : 0,
             MovedToWalGroupId = recoveryFieldsBytes > 0 ? BinaryPrimitives.ReadInt64LittleEndian(bytes[10..]) : 0,
         };
@@ -131,34 +134,34 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
         int keptCount = ConfigurationIndexes.Length;
         while (keptCount > 0 && ConfigurationIndexes[keptCount - 1] >= appended[0].Index)
             keptCount--;
-        List<LogIndex>? added = null;
+        List<LogIndex>? addedIndexes = null;
         foreach (Entry entry in appended)
         {
             if (entry.Kind == EntryKind.Configuration)
-                (added ??= []).Add(entry.Index);
+                (addedIndexes ??= []).Add(entry.Index);
         }
-        return keptCount == ConfigurationIndexes.Length && added is null
+        return keptCount == ConfigurationIndexes.Length && addedIndexes is null
             ? this
-            : this with { ConfigurationIndexes = [.. ConfigurationIndexes.AsSpan(0, keptCount), .. added ?? []] };
+            : this with { ConfigurationIndexes = [.. ConfigurationIndexes.AsSpan(0, keptCount), .. addedIndexes ?? []] };
     }
 
-    private static bool TryReadIndexes(ref ReadOnlySpan<byte> rest, out LogIndex[] indexes)
+    private static bool TryReadIndexes(ref ReadOnlySpan<byte> remainingBytes, out LogIndex[] configurationIndexes)
     {
-        indexes = [];
-        if (rest.Length < sizeof(int))
+        configurationIndexes = [];
+        if (remainingBytes.Length < sizeof(int))
             return false;
-        int count = BinaryPrimitives.ReadInt32LittleEndian(rest);
-        rest = rest[sizeof(int)..];
-        if (count < 0 || rest.Length / sizeof(long) < count)
+        int count = BinaryPrimitives.ReadInt32LittleEndian(remainingBytes);
+        remainingBytes = remainingBytes[sizeof(int)..];
+        if (count < 0 || remainingBytes.Length / sizeof(long) < count)
             return false;
-        indexes = new LogIndex[count];
+        configurationIndexes = new LogIndex[count];
         for (int i = 0; i < count; i++)
         {
-            indexes[i] = new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(rest[(i * sizeof(long))..]));
-            if (i > 0 && indexes[i] <= indexes[i - 1])
+            configurationIndexes[i] = new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(remainingBytes[(i * sizeof(long))..]));
+            if (i > 0 && configurationIndexes[i] <= configurationIndexes[i - 1])
                 return false;
         }
-        rest = rest[(count * sizeof(long))..];
+        remainingBytes = remainingBytes[(count * sizeof(long))..];
         return true;
     }
 }

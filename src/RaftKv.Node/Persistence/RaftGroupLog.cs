@@ -15,15 +15,15 @@ internal sealed class RaftGroupLog
     {
         Log = log;
         Id = WalGroupId = group.Value;
-        ReadOnlyMemory<byte> stored = log.State(WalGroupId);
-        IsFresh = stored.IsEmpty;
+        ReadOnlyMemory<byte> encodedState = log.State(WalGroupId);
+        IsFresh = encodedState.IsEmpty;
         State = IsFresh
             ? new PersistedGroupState(default, LogPosition.Zero, initialConfiguration)
             {
                 Epoch = LogDamageRecorder.EpochForNewGroup(log),
                 MayHaveLostData = LogDamageRecorder.WasPreviousLogLost(log),
             }
-            : Decode(stored);
+            : Decode(encodedState);
         if (State.MovedToWalGroupId != 0)
             FollowRedirect(State.MovedToWalGroupId);
         Damage = GroupDamage.Of(log, WalGroupId, State);
@@ -69,14 +69,14 @@ internal sealed class RaftGroupLog
     }
 
     /// <summary>The last entry that is known to carry a configuration, or the base.</summary>
-    public LogIndex LastConfigurationIndex => State.ConfigurationIndexes.Length == 0 ? State.Base.Index : State.ConfigurationIndexes[^1];
+    public LogIndex LastConfigurationIndex => State.ConfigurationIndexes.Length == 0 ? State.BasePosition.Index : State.ConfigurationIndexes[^1];
 
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
-    public void Release(LogIndex through, LogPosition start)
+    public void Release(LogIndex through, LogPosition newBase)
     {
         Write(State with
         {
-            Base = start,
+            BasePosition = newBase,
             Configuration = ConfigurationAt(through),
             ConfigurationIndexes = [.. State.ConfigurationIndexes.Where(index => index > through)],
         });
@@ -101,8 +101,8 @@ internal sealed class RaftGroupLog
     {
         for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
-            if (State.ConfigurationIndexes[i] <= through && TryConfigurationAt(State.ConfigurationIndexes[i]) is { } found)
-                return found;
+            if (State.ConfigurationIndexes[i] <= through && TryConfigurationAt(State.ConfigurationIndexes[i]) is { } configuration)
+                return configuration;
         }
         return State.Configuration;
     }
@@ -114,26 +114,26 @@ internal sealed class RaftGroupLog
         LogIndex index = position.Index;
         if (index == LogIndex.Zero)
             return LogFormat.First;
-        if (index < State.Base.Index || index.Value > Math.Max(State.Base.Index.Value, Log.LastIndex(WalGroupId)))
+        if (index < State.BasePosition.Index || index.Value > Math.Max(State.BasePosition.Index.Value, Log.LastIndex(WalGroupId)))
             return null;
         // If the latest stored state is lost, the surviving one may predate an entry that raised the format, so scan the entries.
-        return Damage.IsDoubtful && index > State.Base.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
+        return Damage.IsDoubtful && index > State.BasePosition.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
     }
 
     /// <summary>Returns the members of the last configuration, committed or not, or null if it has none.</summary>
     public PersistedMembership? ReadMembership()
     {
         Configuration[] configurations = [State.Configuration, .. State.ConfigurationIndexes.Select(ReadConfiguration)];
-        Configuration current = configurations[^1];
-        if (current.Members() is not [var first, ..] members)
+        Configuration currentConfiguration = configurations[^1];
+        if (currentConfiguration.Members() is not [var firstMember, ..] members)
             return null;
-        bool hasFullLog = State.Base.Index == LogIndex.Zero;
-        bool areInitialMembers = current.Identity != 0
-            ? !current.HasChanged
+        bool hasFullLog = State.BasePosition.Index == LogIndex.Zero;
+        bool areInitialMembers = currentConfiguration.Identity != 0
+            ? !currentConfiguration.HasChanged
             : hasFullLog && Array.TrueForAll(configurations, configuration => configuration.Members().AsSpan().SequenceEqual(members));
         // A member that has ever had peers has a recorded address, so a sole member without an address has always been alone.
-        bool wasAlwaysAlone = members.Length == 1 && current.AddressOf(first) is null;
-        return new PersistedMembership(configurations, areInitialMembers || wasAlwaysAlone);
+        bool wasAlwaysSingleMember = members.Length == 1 && currentConfiguration.AddressOf(firstMember) is null;
+        return new PersistedMembership(configurations, areInitialMembers || wasAlwaysSingleMember);
     }
 
     /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
@@ -146,14 +146,14 @@ internal sealed class RaftGroupLog
                 return index;
         }
         // An initial member counts as admitted only once it has received an entry. Before that, it may never have belonged to the group.
-        bool hasEntries = State.Base.Index > LogIndex.Zero || Log.LastIndex(WalGroupId) > 0;
-        return hasEntries && State.Configuration.IsMember(member) ? State.Base.Index : null;
+        bool hasEntries = State.BasePosition.Index > LogIndex.Zero || Log.LastIndex(WalGroupId) > 0;
+        return hasEntries && State.Configuration.IsMember(member) ? State.BasePosition.Index : null;
     }
 
     /// <summary>
     /// Whether a committed configuration excludes a former member, and no later one includes it. False if a configuration is unreadable.
     /// </summary>
-    public bool IsRemoved(NodeId member, LogIndex committed)
+    public bool IsRemoved(NodeId member, LogIndex commitIndex)
     {
         if (AdmittedAt(member) is null)
             return false;
@@ -162,7 +162,7 @@ internal sealed class RaftGroupLog
             LogIndex index = State.ConfigurationIndexes[i];
             if (TryConfigurationAt(index)?.IsMember(member) != false)
                 return false;
-            if (index <= committed)
+            if (index <= commitIndex)
                 return true;
         }
         return false;
@@ -171,16 +171,18 @@ internal sealed class RaftGroupLog
     public static RaftKvException DamagedLogError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
-    private static PersistedGroupState Decode(ReadOnlyMemory<byte> stored) => PersistedGroupState.Decode(stored.Span)
+    private static PersistedGroupState Decode(ReadOnlyMemory<byte> encodedState) => PersistedGroupState.Decode(encodedState.Span)
         ?? throw DamagedLogError("The Raft state in the log was written by an unsupported version of RaftKv.");
 
     // Follows a redirect to the group's new number. If the redirect may have lost data (IsDoubtful), the group is marked the same way.
     private void FollowRedirect(long walGroupId)
     {
         bool mayHaveLostData = State.MayHaveLostData;
-        ReadOnlyMemory<byte> stored = Log.State(walGroupId);
+        ReadOnlyMemory<byte> encodedState = Log.State(walGroupId);
         WalGroupId = walGroupId;
-        State = stored.IsEmpty ? new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MayHaveLostData = true } : Decode(stored);
+        State = encodedState.IsEmpty
+            ? new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MayHaveLostData = true }
+            : Decode(encodedState);
         if (mayHaveLostData && !State.MayHaveLostData)
             State = State with { MayHaveLostData = true };
     }
@@ -205,7 +207,7 @@ internal sealed class RaftGroupLog
 
     private LogFormat? ReadFormatAt(LogPosition position)
     {
-        long configurationIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= position.Index, State.Base.Index).Value;
+        long configurationIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= position.Index, State.BasePosition.Index).Value;
         if (Log.FirstIndex(WalGroupId) > configurationIndex + 1 || Log.Tag(WalGroupId, position.Index.Value) != position.Term.Value
             || TryConfigurationAt(position.Index) is not { } configuration)
         {
@@ -215,15 +217,15 @@ internal sealed class RaftGroupLog
         List<WalEntry> entries = [];
         try
         {
-            for (long next = configurationIndex + 1; next <= position.Index.Value; next = entries[^1].Index + 1)
+            for (long nextIndex = configurationIndex + 1; nextIndex <= position.Index.Value; nextIndex = entries[^1].Index + 1)
             {
                 entries.Clear();
-                Log.Read(WalGroupId, next, position.Index.Value, ReadBytesMax, entries);
+                Log.Read(WalGroupId, nextIndex, position.Index.Value, ReadBytesMax, entries);
                 foreach (WalEntry entry in entries.Where(entry => entry.Kind == (byte)EntryKind.Configuration))
                 {
-                    if (!ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration later))
+                    if (!ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration laterConfiguration))
                         return null;
-                    format = later.Format;
+                    format = laterConfiguration.Format;
                 }
             }
             return format;
@@ -236,9 +238,9 @@ internal sealed class RaftGroupLog
 
     private Configuration ReadConfiguration(LogIndex index)
     {
-        List<WalEntry> stored = [];
-        Log.Read(WalGroupId, index.Value, index.Value, long.MaxValue, stored);
-        return ConfigurationCodec.TryDecode(stored[0].Payload.Span, out Configuration configuration)
+        List<WalEntry> walEntries = [];
+        Log.Read(WalGroupId, index.Value, index.Value, long.MaxValue, walEntries);
+        return ConfigurationCodec.TryDecode(walEntries[0].Payload.Span, out Configuration configuration)
             ? configuration
             : throw DamagedLogError($"Entry {index} should contain a membership configuration, but does not.");
     }

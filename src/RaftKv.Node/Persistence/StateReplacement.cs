@@ -12,38 +12,38 @@ namespace RaftKv.Node.Persistence;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateReplacement
 {
-    private readonly RaftGroupLog _group;
+    private readonly RaftGroupLog _groupLog;
     private readonly WalBatch _batch = new();
 
-    internal StateReplacement(RaftGroupLog group) => _group = group;
+    internal StateReplacement(RaftGroupLog group) => _groupLog = group;
 
     /// <summary>Whether the state machine's state is untrusted, and must be replaced by a snapshot before it is used.</summary>
-    public bool IsDistrusted => _group.State.NeedsStateRebuild;
+    public bool IsDistrusted => _groupLog.State.NeedsStateRebuild;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's, up to three.</summary>
-    public int Rebuilds => _group.State.RebuildCount;
+    public int Rebuilds => _groupLog.State.RebuildCount;
 
     /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
-    internal bool IsInstalling => _group.State.InstallingSnapshot is not null;
+    internal bool IsInstalling => _groupLog.State.InstallingSnapshot is not null;
 
     /// <summary>Whether the state can be rebuilt, either from a complete log or from another member that stores data.</summary>
     /// <param name="self">This member's ID.</param>
     public bool IsPossible(NodeId self)
     {
-        Configuration members = _group.LatestReadableConfiguration(_group.LastConfigurationIndex);
-        return (_group.Damage.IsNone && _group.State.Base == LogPosition.Zero)
+        Configuration members = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
+        return (_groupLog.Damage.IsNone && _groupLog.State.BasePosition == LogPosition.Zero)
             || members.Members().Any(member => member != self && !members.IsWitness(member));
     }
 
     /// <summary>Marks the state machine's state as untrusted until <see cref="End"/>.</summary>
     public void Distrust()
     {
-        if (!_group.State.NeedsStateRebuild)
+        if (!_groupLog.State.NeedsStateRebuild)
         {
-            _group.Write(_group.State with
+            _groupLog.Write(_groupLog.State with
             {
                 NeedsStateRebuild = true,
-                RebuildCount = Math.Min(_group.State.RebuildCount + 1, PersistedGroupState.RebuildsMax),
+                RebuildCount = Math.Min(_groupLog.State.RebuildCount + 1, PersistedGroupState.RebuildCountMax),
             });
         }
     }
@@ -51,8 +51,8 @@ public sealed class StateReplacement
     /// <summary>Resets the count of rebuilds, because the whole state has matched the majority's.</summary>
     public void Trust()
     {
-        if (_group.State.RebuildCount > 0)
-            _group.Write(_group.State with { RebuildCount = 0 });
+        if (_groupLog.State.RebuildCount > 0)
+            _groupLog.Write(_groupLog.State with { RebuildCount = 0 });
     }
 
     /// <summary>Durably records that a snapshot is about to be installed. Nothing else may be written until <see cref="End"/>.</summary>
@@ -61,7 +61,7 @@ public sealed class StateReplacement
     public void Begin(LogPosition position, Configuration configuration)
     {
         ArgumentNullException.ThrowIfNull(configuration);
-        _group.Write(_group.State with { InstallingSnapshot = new PendingSnapshotInstall(position, configuration) });
+        _groupLog.Write(_groupLog.State with { InstallingSnapshot = new PendingSnapshotInstall(position, configuration) });
     }
 
     /// <summary>
@@ -70,25 +70,26 @@ public sealed class StateReplacement
     /// </summary>
     public void End()
     {
-        PendingSnapshotInstall install = _group.State.InstallingSnapshot
+        PendingSnapshotInstall install = _groupLog.State.InstallingSnapshot
             ?? throw new InvalidOperationException("The snapshot installation cannot be completed, because none is in progress.");
         (LogPosition position, long index) = (install.Position, install.Position.Index.Value);
-        (WriteAheadLog log, long walGroupId) = (_group.Log, _group.WalGroupId);
-        bool hasPosition = position == _group.State.Base
+        (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
+        bool logContainsPosition = position == _groupLog.State.BasePosition
             || (index >= log.FirstIndex(walGroupId) && index <= log.LastIndex(walGroupId) && log.Tag(walGroupId, index) == position.Term.Value);
-        LogIndex[] laterConfigurationIndexes = [.. _group.State.ConfigurationIndexes.Where(entry => hasPosition && entry > position.Index)];
+        LogIndex[] laterConfigurationIndexes =
+            [.. _groupLog.State.ConfigurationIndexes.Where(entry => logContainsPosition && entry > position.Index)];
         _batch.Clear();
         // Truncate the log by overwriting one entry, which removes all later entries. The release below removes the earlier ones.
-        if (!hasPosition && index <= log.LastIndex(walGroupId))
+        if (!logContainsPosition && index <= log.LastIndex(walGroupId))
             _batch.AddEntry(walGroupId, Math.Max(index, log.FirstIndex(walGroupId)), position.Term.Value, (byte)EntryKind.Noop, []);
         // Adopt the snapshot's term if it is newer. This member has not voted in that term.
-        HardState hardState = position.Term > _group.State.HardState.Term
-            ? new HardState(position.Term, NodeId.None, _group.State.HardState.Commit)
-            : _group.State.HardState;
-        PersistedGroupState state = _group.State with
+        HardState hardState = position.Term > _groupLog.State.HardState.Term
+            ? new HardState(position.Term, NodeId.None, _groupLog.State.HardState.Commit)
+            : _groupLog.State.HardState;
+        PersistedGroupState state = _groupLog.State with
         {
             HardState = hardState,
-            Base = position,
+            BasePosition = position,
             Configuration = install.Configuration,
             ConfigurationIndexes = laterConfigurationIndexes,
             InstallingSnapshot = null,
@@ -96,9 +97,9 @@ public sealed class StateReplacement
         };
         _batch.SetState(walGroupId, state.Encode());
         log.Append(_batch);
-        _group.State = state;
+        _groupLog.State = state;
         log.Release(walGroupId, index);
-        _group.RefreshDamage();
+        _groupLog.RefreshDamage();
     }
 
     /// <summary>
@@ -108,25 +109,26 @@ public sealed class StateReplacement
     internal void ResolveUntrustedState(LogPosition machineApplied)
     {
         ResolvePendingInstall(machineApplied);
-        if (_group.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && _group.State.Base == LogPosition.Zero)
-            _group.Write(_group.State with { NeedsStateRebuild = false });
+        if (_groupLog.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && _groupLog.State.BasePosition == LogPosition.Zero)
+            _groupLog.Write(_groupLog.State with { NeedsStateRebuild = false });
     }
 
     /// <summary>Completes or abandons an installation that a crash interrupted. The state machine's position shows how far it got.</summary>
     internal void ResolvePendingInstall(LogPosition machineApplied)
     {
-        if (_group.State.InstallingSnapshot is not { } pending)
+        if (_groupLog.State.InstallingSnapshot is not { } pendingInstall)
             return;
         // An untrusted state may be as new as the snapshot, so its position proves the installation only if the log ends before the snapshot.
-        bool mayBeOldState = _group.State.NeedsStateRebuild && pending.Position.Index.Value <= _group.Log.LastIndex(_group.WalGroupId);
-        bool hasReachedSnapshot = machineApplied.Index >= pending.Position.Index;
+        bool mayBeOldState = _groupLog.State.NeedsStateRebuild
+            && pendingInstall.Position.Index.Value <= _groupLog.Log.LastIndex(_groupLog.WalGroupId);
+        bool hasReachedSnapshot = machineApplied.Index >= pendingInstall.Position.Index;
         if (hasReachedSnapshot && !mayBeOldState)
             End();
         else
-            _group.State = _group.State with { InstallingSnapshot = null };
+            _groupLog.State = _groupLog.State with { InstallingSnapshot = null };
         // A position between the old state and the new one means that the disk has lost part of the installed snapshot.
-        bool isPartlyInstalled = machineApplied.Index < pending.Position.Index && machineApplied.Index > _group.State.Base.Index
-            && machineApplied.Index.Value > _group.Log.LastIndex(_group.WalGroupId);
+        bool isPartlyInstalled = machineApplied.Index < pendingInstall.Position.Index && machineApplied.Index > _groupLog.State.BasePosition.Index
+            && machineApplied.Index.Value > _groupLog.Log.LastIndex(_groupLog.WalGroupId);
         if (isPartlyInstalled)
             Distrust();
     }

@@ -16,26 +16,28 @@ internal static class WalGroupIdMapper
     /// <summary>Returns an unused reserved number.</summary>
     public static long FindUnused(WriteAheadLog log)
     {
-        IReadOnlyList<long> taken = log.Groups;
-        long number = FirstReservedId;
-        while (taken.Contains(number))
-            number++;
-        return number;
+        IReadOnlyList<long> usedIds = log.Groups;
+        long walGroupId = FirstReservedId;
+        while (usedIds.Contains(walGroupId))
+            walGroupId++;
+        return walGroupId;
     }
 
     /// <summary>Returns the groups in a log, except forgotten ones, in ascending order.</summary>
     public static IReadOnlyList<GroupId> ListStoredGroups(WriteAheadLog log) =>
     [
-        .. log.Groups.Where(number => number < FirstReservedId && !log.State(number).IsEmpty && !IsForgotten(log, number))
-            .Select(number => new GroupId(number)),
+        .. log.Groups.Where(walGroupId => walGroupId < FirstReservedId && !log.State(walGroupId).IsEmpty && !IsForgotten(log, walGroupId))
+            .Select(walGroupId => new GroupId(walGroupId)),
     ];
 
     /// <summary>Returns the group that uses a number, or null if the log under that number was discarded.</summary>
-    public static GroupId? FindOwningGroup(WriteAheadLog log, long number)
+    public static GroupId? FindOwningGroup(WriteAheadLog log, long walGroupId)
     {
-        foreach (long id in number < FirstReservedId ? [number] : log.Groups.Where(static id => id < FirstReservedId))
+        foreach (long id in walGroupId < FirstReservedId ? [walGroupId] : log.Groups.Where(static id => id < FirstReservedId))
         {
-            if ((PersistedGroupState.Decode(log.State(id).Span) is { MovedToWalGroupId: not 0 } moved ? moved.MovedToWalGroupId : id) == number)
+            if ((PersistedGroupState.Decode(log.State(id).Span) is { MovedToWalGroupId: not 0 } redirectState
+                ? redirectState.MovedToWalGroupId
+                : id) == walGroupId)
                 return new GroupId(id);
         }
         return null;
@@ -64,22 +66,24 @@ internal static class WalGroupIdMapper
         // In a damaged log it is not certain which numbers are unused, so keep everything.
         if (log.Recovery.Damage.Count > 0)
             return;
-        HashSet<long> used = [];
-        foreach (long number in log.Groups.Where(number => number < FirstReservedId))
+        HashSet<long> usedIds = [];
+        foreach (long walGroupId in log.Groups.Where(walGroupId => walGroupId < FirstReservedId))
         {
-            ReadOnlyMemory<byte> stored = log.State(number);
-            PersistedGroupState? state = PersistedGroupState.Decode(stored.Span);
-            if (!stored.IsEmpty && state is not { MayHaveLostData: false })
+            ReadOnlyMemory<byte> encodedState = log.State(walGroupId);
+            PersistedGroupState? state = PersistedGroupState.Decode(encodedState.Span);
+            if (!encodedState.IsEmpty && state is not { MayHaveLostData: false })
                 return;
-            used.Add(state is { MovedToWalGroupId: not 0 } ? state.MovedToWalGroupId : number);
+            usedIds.Add(state is { MovedToWalGroupId: not 0 } ? state.MovedToWalGroupId : walGroupId);
         }
-        foreach (long number in log.Groups.Where(number => !used.Contains(number) && log.LastIndex(number) >= log.FirstIndex(number)))
-            log.Release(number, log.LastIndex(number));
+        foreach (long walGroupId in log.Groups.Where(
+            walGroupId => !usedIds.Contains(walGroupId) && log.LastIndex(walGroupId) >= log.FirstIndex(walGroupId)))
+            log.Release(walGroupId, log.LastIndex(walGroupId));
     }
 
-    private static bool IsForgotten(WriteAheadLog log, long number) =>
-        PersistedGroupState.Decode(log.State(number).Span) is { MovedToWalGroupId: not 0 } moved
-        && PersistedGroupState.Decode(log.State(moved.MovedToWalGroupId).Span) is { Base.Index.Value: 0, MayHaveLostData: false } state
+    private static bool IsForgotten(WriteAheadLog log, long walGroupId) =>
+        PersistedGroupState.Decode(log.State(walGroupId).Span) is { MovedToWalGroupId: not 0 } redirectState
+        && PersistedGroupState.Decode(
+            log.State(redirectState.MovedToWalGroupId).Span) is { BasePosition.Index.Value: 0, MayHaveLostData: false } state
         && state.Configuration.Members() is []
-        && log.LastIndex(moved.MovedToWalGroupId) < log.FirstIndex(moved.MovedToWalGroupId);
+        && log.LastIndex(redirectState.MovedToWalGroupId) < log.FirstIndex(redirectState.MovedToWalGroupId);
 }

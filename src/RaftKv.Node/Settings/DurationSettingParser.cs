@@ -18,10 +18,10 @@ internal static class DurationSettingParser
         text = text.Trim();
         if (text == "0")
             return TimeSpan.Zero;
-        if (ClockPattern.Match(text) is { Success: true } clock)
-            return Sum([(clock.Groups[1].Value, "h"), (clock.Groups[2].Value, "m"), (clock.Groups[3].Value, "s")]);
-        if (UnitsPattern.Match(text) is { Success: true } parts)
-            return Sum(parts.Groups[1].Captures.Zip(parts.Groups[2].Captures, static (number, unit) => (number.Value, unit.Value)));
+        if (ClockPattern.Match(text) is { Success: true } clockMatch)
+            return Sum([(clockMatch.Groups[1].Value, "h"), (clockMatch.Groups[2].Value, "m"), (clockMatch.Groups[3].Value, "s")]);
+        if (UnitsPattern.Match(text) is { Success: true } unitsMatch)
+            return Sum(unitsMatch.Groups[1].Captures.Zip(unitsMatch.Groups[2].Captures, static (number, unit) => (number.Value, unit.Value)));
         return text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan time) ? time : null;
     }
 

@@ -25,7 +25,7 @@ internal static class ListSettingReader
         IConfigurationSection[] entries = [.. section.GetChildren()];
         if (entries.Length > 0 && !string.IsNullOrEmpty(section.Value))
         {
-            IConfigurationProvider[] sources = root is IConfigurationRoot known ? [.. Flatten(known)] : SourcesOf(section);
+            IConfigurationProvider[] sources = root is IConfigurationRoot configurationRoot ? [.. Flatten(configurationRoot)] : SourcesOf(section);
             int lastSourceIndex = Array.FindLastIndex(sources, source => source.TryGet(section.Path, out _));
             if (lastSourceIndex < 0 || sources[lastSourceIndex].GetChildKeys([], section.Path).Any())
             {
@@ -55,8 +55,8 @@ internal static class ListSettingReader
     }
 
     private static IEnumerable<IConfigurationProvider> Flatten(IConfigurationRoot root) => root.Providers.SelectMany(static source =>
-        source.GetType().FullName == ChainedProviderTypeName && GetChainedConfiguration(source) is IConfigurationRoot inner
-            ? Flatten(inner)
+        source.GetType().FullName == ChainedProviderTypeName && GetChainedConfiguration(source) is IConfigurationRoot chainedRoot
+            ? Flatten(chainedRoot)
             : [source]);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_root")]

@@ -28,8 +28,8 @@ internal static class LocalPathValidator
     public static string? Redact(string? path) => path is null ? null : IsConnectionString(path) ? "…" : UrlRedactor.RedactUrl(path);
 
     /// <summary>Whether a path is a folder or lies below it. Symbolic links are not followed.</summary>
-    public static bool IsInside(string path, string folder) => Path.GetRelativePath(folder, path) is var relative
-        && !Path.IsPathRooted(relative) && relative.Split(Path.DirectorySeparatorChar)[0] != "..";
+    public static bool IsInside(string path, string folder) => Path.GetRelativePath(folder, path) is var relativePath
+        && !Path.IsPathRooted(relativePath) && relativePath.Split(Path.DirectorySeparatorChar)[0] != "..";
 
     private static string? DescribeProblem(string path)
     {
@@ -50,9 +50,9 @@ internal static class LocalPathValidator
     private static bool IsWindowsPath(string path) => path is ['\\', '\\', ..] || (path is [_, ':', '\\' or '/', ..] && char.IsAsciiLetter(path[0]));
 
     // Matches s3://bucket, host:/export and user@host:folder, but not a name with a time such as backup-12:00.
-    private static bool IsRemote(string path) => path.Split('/', '\\') is [var first, .. var rest]
-        && ((first is [_, .., ':'] && rest.Length > 0)
-            || (first.IndexOf('@', StringComparison.Ordinal) is > 0 and var at && first.IndexOf(':', at) > 0));
+    private static bool IsRemote(string path) => path.Split('/', '\\') is [var firstSegment, .. var remainingSegments]
+        && ((firstSegment is [_, .., ':'] && remainingSegments.Length > 0)
+            || (firstSegment.IndexOf('@', StringComparison.Ordinal) is > 0 and var atSignIndex && firstSegment.IndexOf(':', atSignIndex) > 0));
 
     private static bool NeedsShellExpansion(string path) => path is ['~', ..] or ['$', _, ..] || (path[0] == '%' && path.IndexOf('%', 1) > 1);
 }

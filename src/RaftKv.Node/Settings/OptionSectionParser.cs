@@ -10,7 +10,7 @@ namespace RaftKv;
 internal sealed class OptionSectionParser
 {
     /// <summary>Hides an option from the binder, so that only its section property reads it.</summary>
-    public const string HiddenFromBinder = "(read from its section)";
+    public const string UnbindableKeyName = "(read from its section)";
 
     private readonly SortedDictionary<string, string> _errors = new(StringComparer.Ordinal);
 
@@ -20,45 +20,46 @@ internal sealed class OptionSectionParser
     {
         if (ReadText(section, "a member ID") is not { } text)
             return fallback;
-        return TryParseNodeId(text, out NodeId id) ? id : Refuse(section!, text, "a member ID, such as 1", fallback);
+        return TryParseNodeId(text, out NodeId id) ? id : RecordError(section!, text, "a member ID, such as 1", fallback);
     }
 
     /// <summary>Reads a local listen address, which must be an IP address and not a host name.</summary>
     public IPEndPoint? ReadListenAddress(IConfigurationSection? section, IPEndPoint? fallback)
     {
-        const string Expected = "an IP address with a port, such as 127.0.0.1:7001";
-        if (ReadText(section, Expected) is not { } text)
+        const string ExpectedFormat = "an IP address with a port, such as 127.0.0.1:7001";
+        if (ReadText(section, ExpectedFormat) is not { } text)
             return fallback;
-        return AddressParser.Parse(text) as IPEndPoint ?? Refuse(section!, text, Expected, fallback);
+        return AddressParser.Parse(text) as IPEndPoint ?? RecordError(section!, text, ExpectedFormat, fallback);
     }
 
     public EndPoint? ReadAddress(IConfigurationSection? section, EndPoint? fallback)
     {
         if (ReadText(section, AddressParser.ExpectedFormat) is not { } text)
             return fallback;
-        return AddressParser.Parse(text) ?? Refuse(section!, text, AddressParser.ExpectedFormat, fallback);
+        return AddressParser.Parse(text) ?? RecordError(section!, text, AddressParser.ExpectedFormat, fallback);
     }
 
     public TimeSpan ReadDuration(IConfigurationSection? section, TimeSpan fallback) =>
         ReadValue(section, DurationSettingParser.Parse, DurationSettingParser.ExpectedFormat) ?? fallback;
 
     /// <summary>Returns null if the value is absent or invalid.</summary>
-    public T? ReadValue<T>(IConfigurationSection? section, Func<string, T?> parse, string expected)
-        where T : struct => ReadText(section, expected) is { } text ? parse(text) ?? Refuse<T?>(section!, text, expected, null) : null;
+    public T? ReadValue<T>(IConfigurationSection? section, Func<string, T?> parse, string expectedFormat)
+        where T : struct =>
+            ReadText(section, expectedFormat) is { } text ? parse(text) ?? RecordError<T?>(section!, text, expectedFormat, null) : null;
 
     /// <summary>Reads the members from a section that maps IDs to addresses, or from a single string.</summary>
     public IReadOnlyDictionary<NodeId, EndPoint> ReadMembers(IConfigurationSection? section, IReadOnlyDictionary<NodeId, EndPoint> fallback)
     {
-        const string Expected = "each member's ID and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the IDs as keys";
+        const string ExpectedFormat = "each member's ID and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the IDs as keys";
         if (section is null)
             return fallback;
         if (!string.IsNullOrEmpty(section.Value))
-            return ReadList(section, withKeys: true) is { } text ? ParseMemberList(section, text, Expected, fallback) : fallback;
+            return ReadList(section, withKeys: true) is { } text ? ParseMemberList(section, text, ExpectedFormat, fallback) : fallback;
         Dictionary<NodeId, EndPoint> members = new(fallback);
         foreach (IConfigurationSection member in section.GetChildren())
         {
             if (!TryParseNodeId(member.Key, out NodeId id))
-                Refuse(member, member.Key, "a member ID as its key", id);
+                RecordError(member, member.Key, "a member ID as its key", id);
             else if (ReadAddress(member, null) is { } address)
                 members[id] = address;
             else
@@ -68,7 +69,7 @@ internal sealed class OptionSectionParser
     }
 
     private IReadOnlyDictionary<NodeId, EndPoint> ParseMemberList(
-        IConfigurationSection section, string text, string expected, IReadOnlyDictionary<NodeId, EndPoint> fallback)
+        IConfigurationSection section, string text, string expectedFormat, IReadOnlyDictionary<NodeId, EndPoint> fallback)
     {
         try
         {
@@ -76,7 +77,7 @@ internal sealed class OptionSectionParser
         }
         catch (FormatException)
         {
-            return Refuse(section, text, expected, fallback);
+            return RecordError(section, text, expectedFormat, fallback);
         }
     }
 
@@ -92,7 +93,7 @@ internal sealed class OptionSectionParser
     }
 
     /// <summary>Records a mistake if a configuration sets an option that can be set only in code.</summary>
-    public void Refuse(IConfigurationSection? section)
+    public void RecordError(IConfigurationSection? section)
     {
         if (section.Exists())
             _errors[section!.Path] = $"{section.Path} cannot be set by configuration. It is an object, so set it in code.";
@@ -106,16 +107,16 @@ internal sealed class OptionSectionParser
     }
 
     // An empty value counts as unset, as is usual for environment variables.
-    private string? ReadText(IConfigurationSection? section, string expected)
+    private string? ReadText(IConfigurationSection? section, string expectedFormat)
     {
         if (section?.GetChildren().Any() == true)
-            _errors[section.Path] = $"{section.Path} is a section, but must be {expected}.";
+            _errors[section.Path] = $"{section.Path} is a section, but must be {expectedFormat}.";
         return string.IsNullOrEmpty(section?.Value) ? null : section.Value;
     }
 
-    private T Refuse<T>(IConfigurationSection section, string text, string expected, T fallback)
+    private T RecordError<T>(IConfigurationSection section, string text, string expectedFormat, T fallback)
     {
-        _errors[section.Path] = $"{section.Path} is '{SecretRedactor.Redact(text)}', but must be {expected}.";
+        _errors[section.Path] = $"{section.Path} is '{SecretRedactor.Redact(text)}', but must be {expectedFormat}.";
         return fallback;
     }
 }

@@ -17,15 +17,15 @@ internal sealed class SettingAttribute : Attribute
     public string? RangeText { get; set; }
 
     /// <summary>The server's flag, without dashes.</summary>
-    public string? Flag { get; set; }
+    public string? CommandLineFlag { get; set; }
 
     /// <summary>The flag's help text.</summary>
-    public string Help { get; set; } = "";
+    public string HelpText { get; set; } = "";
 
     /// <summary>Returns the message for a value that is out of range, or null.</summary>
     public string? FindError(string name, object? value)
     {
-        long? number = value switch { int small => small, long large => large, TimeSpan time => time.Ticks, _ => null };
+        long? number = value switch { int intValue => intValue, long longValue => longValue, TimeSpan duration => duration.Ticks, _ => null };
         if (number is null || (number >= Min && number <= Max) || (AllowsZero && number == 0))
             return null;
         string range = Max != long.MaxValue ? $"between {Min} and {Max}" : Min <= 1 ? $"{Min} or more" : $"at least {Min}";

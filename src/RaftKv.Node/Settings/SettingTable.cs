@@ -21,7 +21,7 @@ internal sealed record SettingDescriptor(PropertyInfo Property, SettingAttribute
 internal static class SettingTable<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>
     where T : class
 {
-    public static IReadOnlyList<SettingDescriptor> Rows { get; } =
+    public static IReadOnlyList<SettingDescriptor> Descriptors { get; } =
     [
         .. typeof(T).GetProperties().Where(static property => property.CanWrite && property.PropertyType != typeof(IConfigurationSection))
             .Select(static property => new SettingDescriptor(property, property.GetCustomAttribute<SettingAttribute>() ?? new())),
@@ -29,17 +29,17 @@ internal static class SettingTable<[DynamicallyAccessedMembers(DynamicallyAccess
 
     /// <summary>Returns one message for each option that is out of its range.</summary>
     public static IEnumerable<string> FindErrors(T options, string prefix = "") =>
-        Rows.Select(row => row.Attribute.FindError(prefix + row.Name, row.Property.GetValue(options))).OfType<string>();
+        Descriptors.Select(row => row.Attribute.FindError(prefix + row.Name, row.Property.GetValue(options))).OfType<string>();
 
     /// <summary>Copies each option to the lower layer's option with the same name and type, unless the caller has converted it.</summary>
     public static TLower CopyTo<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>(
         T options, TLower target, params string[] converted)
         where TLower : class
     {
-        foreach ((SettingDescriptor from, SettingDescriptor to) in Rows.Where(row => !converted.Contains(row.Name))
-            .Join(SettingTable<TLower>.Rows, static row => (row.Name, row.Type), static row => (row.Name, row.Type), ValueTuple.Create))
+        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in Descriptors.Where(row => !converted.Contains(row.Name))
+            .Join(SettingTable<TLower>.Descriptors, static row => (row.Name, row.Type), static row => (row.Name, row.Type), ValueTuple.Create))
         {
-            to.Property.SetValue(target, from.Property.GetValue(options));
+            targetSetting.Property.SetValue(target, sourceSetting.Property.GetValue(options));
         }
         return target;
     }

@@ -22,9 +22,10 @@ internal static class SettingValueParser
     /// <summary>Rewrites a size such as <c>64MiB</c> or <c>2Gi</c> as a number of bytes. Any other text is returned unchanged.</summary>
     public static string ExpandSize(string text)
     {
-        if (SizePattern.Match(text) is not { Success: true } size)
+        if (SizePattern.Match(text) is not { Success: true } sizeMatch)
             return text;
-        long unit = 1L << (10 * ("KMGT".IndexOf(size.Groups[2].Value, StringComparison.OrdinalIgnoreCase) + 1));
-        return decimal.Truncate(decimal.Parse(size.Groups[1].Value, CultureInfo.InvariantCulture) * unit).ToString(CultureInfo.InvariantCulture);
+        long unitBytes = 1L << (10 * ("KMGT".IndexOf(sizeMatch.Groups[2].Value, StringComparison.OrdinalIgnoreCase) + 1));
+        return decimal.Truncate(decimal.Parse(sizeMatch.Groups[1].Value, CultureInfo.InvariantCulture) * unitBytes)
+            .ToString(CultureInfo.InvariantCulture);
     }
 }

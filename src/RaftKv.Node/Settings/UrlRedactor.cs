@@ -14,10 +14,10 @@ internal static class UrlRedactor
             return text;
         start += text.AsSpan(start).StartsWith("://") ? 3 : 2;
         // Cut at the last @, because an unescaped password may contain any character. After a ?, the @ may be in the query, so hide everything.
-        int at = text.LastIndexOf('@');
-        int query = text.IndexOf('?', start);
-        if (query >= 0 && query < at)
+        int atSignIndex = text.LastIndexOf('@');
+        int queryStart = text.IndexOf('?', start);
+        if (queryStart >= 0 && queryStart < atSignIndex)
             return $"{text[..start]}…";
-        return text[..start] + text[Math.Max(start, at + 1)..(query < 0 ? text.Length : query)];
+        return text[..start] + text[Math.Max(start, atSignIndex + 1)..(queryStart < 0 ? text.Length : queryStart)];
     }
 }

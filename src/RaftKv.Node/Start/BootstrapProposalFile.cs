@@ -14,7 +14,7 @@ namespace RaftKv.Node.Start;
 internal static class BootstrapProposalFile
 {
     private const string Name = "binding";
-    private const string TemporaryName = "binding.new";
+    private const string TemporaryFileName = "binding.new";
 
     private static ReadOnlySpan<byte> Magic => "RKBD"u8;
 
@@ -22,7 +22,7 @@ internal static class BootstrapProposalFile
     {
         byte[] bytes = [.. Magic, .. PeerReportCodec.Encode(report), 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(^sizeof(uint)), Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))));
-        TemporaryFile.Write(directory, TemporaryName, Name, bytes, overwrite: true);
+        TemporaryFile.Write(directory, TemporaryFileName, Name, bytes, overwrite: true);
     }
 
     public static bool Exists(IStorageDirectory directory) => directory.Exists(Name);

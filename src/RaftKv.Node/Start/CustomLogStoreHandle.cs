@@ -45,18 +45,18 @@ internal sealed class CustomLogStoreHandle : IDisposable
         IStorageDirectory folder = options.LogDirectory is { } path
             ? LogDirectory.OpenExternal(root, identity, path)
             : root.OpenDirectory(FolderName);
-        CustomLogStoreHandle log = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance);
+        CustomLogStoreHandle handle = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance);
         try
         {
-            log._lock = options.LogDirectory is null ? null : DirectoryErrors.Lock(folder);
-            log._store = OpenStore(options.OpenLog!, folder.Path);
-            log._openedLog = WriteAheadLog.OpenExisting(log._store, root);
-            log.VerifyOwnership(identity);
-            return log;
+            handle._lock = options.LogDirectory is null ? null : DirectoryErrors.Lock(folder);
+            handle._store = OpenStore(options.OpenLog!, folder.Path);
+            handle._openedLog = WriteAheadLog.OpenExisting(handle._store, root);
+            handle.VerifyOwnership(identity);
+            return handle;
         }
         catch
         {
-            log.Dispose();
+            handle.Dispose();
             throw;
         }
     }
@@ -66,20 +66,20 @@ internal sealed class CustomLogStoreHandle : IDisposable
     {
         if (identity.ExternalLogLocation is null)
             CopyOrCreateLog(identity);
-        NodeIdentity claimed = identity with
+        NodeIdentity updatedIdentity = identity with
         {
             ExternalLogLocation = new LogLocation(_folder.Path, _openedLog?.Identity ?? identity.ExternalLogLocation!.StoreIdentity),
         };
-        if (claimed != identity)
-            IdentityFile.Replace(_root, claimed);
+        if (updatedIdentity != identity)
+            IdentityFile.Replace(_root, updatedIdentity);
         LogDirectory.DeleteDefaultLog(_root);
     }
 
     /// <summary>Opens the log. The caller closes it before this instance.</summary>
     public WriteAheadLog OpenLog()
     {
-        (WriteAheadLog? found, _openedLog) = (_openedLog, null);
-        return found ?? Reopen();
+        (WriteAheadLog? alreadyOpenLog, _openedLog) = (_openedLog, null);
+        return alreadyOpenLog ?? Reopen();
     }
 
     public void Dispose()
@@ -162,12 +162,12 @@ internal sealed class CustomLogStoreHandle : IDisposable
     }
 
     // Returns false if there is no log in the folder wal.
-    private bool WithDefaultLog(Func<WriteAheadLog, bool> use)
+    private bool WithDefaultLog(Func<WriteAheadLog, bool> useLog)
     {
-        using IStorageDirectory files = _root.OpenDirectory(LogDirectory.DefaultFolderName);
-        if (LogDirectory.ListLogFiles(files).Length == 0)
+        using IStorageDirectory defaultLogFolder = _root.OpenDirectory(LogDirectory.DefaultFolderName);
+        if (LogDirectory.ListLogFiles(defaultLogFolder).Length == 0)
             return false;
-        using WriteAheadLog defaultLog = WriteAheadLog.Open(files, new WalOptions { KeepWhatFollowsDamage = true });
-        return use(defaultLog);
+        using WriteAheadLog defaultLog = WriteAheadLog.Open(defaultLogFolder, new WalOptions { KeepWhatFollowsDamage = true });
+        return useLog(defaultLog);
     }
 }

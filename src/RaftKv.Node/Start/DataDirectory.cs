@@ -36,10 +36,10 @@ internal sealed class DataDirectory : IDisposable
     {
         if (options.Storage is null)
             ServerDataDetector.ThrowIfServerData(options.DataDirectory!);
-        DataDirectory directory = Acquire(options.Storage ?? OsDirectory.Open(options.DataDirectory!), owns: options.Storage is null);
+        DataDirectory directory = Acquire(options.Storage ?? OsDirectory.Open(options.DataDirectory!), ownsRoot: options.Storage is null);
         try
         {
-            DataDirectorySeeder.RequireFinished(directory.Root);
+            DataDirectorySeeder.RequireSeedingFinished(directory.Root);
             bool hasPendingNewCluster = IdentityFile.ReadPending(directory.Root) is not null;
             if (!hasPendingNewCluster)
                 directory.VerifyIdentity(options);
@@ -58,17 +58,17 @@ internal sealed class DataDirectory : IDisposable
 
     /// <summary>Locks a directory without verifying its content.</summary>
     /// <param name="root">The directory.</param>
-    /// <param name="owns">Whether the result owns the directory object. If so, it is also disposed of when locking fails.</param>
+    /// <param name="ownsRoot">Whether the result owns the directory object. If so, it is also disposed of when locking fails.</param>
     /// <exception cref="RaftKvException">Another process has locked the directory.</exception>
-    public static DataDirectory Acquire(IStorageDirectory root, bool owns)
+    public static DataDirectory Acquire(IStorageDirectory root, bool ownsRoot)
     {
         try
         {
-            return new DataDirectory(root, owns, DirectoryErrors.Lock(root));
+            return new DataDirectory(root, ownsRoot, DirectoryErrors.Lock(root));
         }
         catch
         {
-            if (owns)
+            if (ownsRoot)
                 root.Dispose();
             throw;
         }
@@ -80,8 +80,8 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Returns the node's identity, and creates one if the directory has none.</summary>
     public NodeIdentity GetOrCreateIdentity(RaftNodeOptions options)
     {
-        if (IdentityFile.Read(_root) is { } found)
-            return found;
+        if (IdentityFile.Read(_root) is { } storedIdentity)
+            return storedIdentity;
         ulong incarnation = BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         NodeIdentity identity = new(options.ClusterId, options.UsesDiscovery ? GenerateNodeId() : options.NodeId, incarnation);
         IdentityFile.Create(_root, identity);
@@ -109,7 +109,9 @@ internal sealed class DataDirectory : IDisposable
 
     /// <summary>Opens the log for a starting member, after <see cref="RelocateLog"/>. The caller closes the log before this directory.</summary>
     public OpenedLog OpenLog(WalOptions options, int peerCount, long epoch) =>
-        _customLog is null ? OpenedLog.Open(_logDirectory!.Files, options, peerCount, epoch) : OpenedLog.Of(_customLog.OpenLog(), peerCount, epoch);
+        _customLog is null
+            ? OpenedLog.Open(_logDirectory!.LogFolder, options, peerCount, epoch)
+            : OpenedLog.Of(_customLog.OpenLog(), peerCount, epoch);
 
     /// <summary>
     /// Opens the log at its current location with all intact records, so that damage that was already repaired does not fail the call.
@@ -119,7 +121,7 @@ internal sealed class DataDirectory : IDisposable
         WalOptions options = new() { KeepWhatFollowsDamage = true };
         if (IdentityFile.Read(_root)?.ExternalLogLocation is null)
             return WriteAheadLog.Open(_defaultLogFolder ??= _root.OpenDirectory(LogDirectory.DefaultFolderName), options);
-        return _customLog?.OpenLog() ?? WriteAheadLog.Open(_logDirectory!.Files, options);
+        return _customLog?.OpenLog() ?? WriteAheadLog.Open(_logDirectory!.LogFolder, options);
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
@@ -127,8 +129,8 @@ internal sealed class DataDirectory : IDisposable
     {
         if (group == default)
             return _root.OpenDirectory(DataDirectoryNames.Store);
-        using IStorageDirectory groups = _root.OpenDirectory("groups");
-        return groups.OpenDirectory(group.ToString());
+        using IStorageDirectory groupsFolder = _root.OpenDirectory("groups");
+        return groupsFolder.OpenDirectory(group.ToString());
     }
 
     /// <summary>Whether a group's state machine has any files.</summary>
@@ -160,15 +162,15 @@ internal sealed class DataDirectory : IDisposable
 
     private void VerifyIdentity(RaftNodeOptions options)
     {
-        if (IdentityFile.Read(_root) is not { } found)
+        if (IdentityFile.Read(_root) is not { } storedIdentity)
             return;
-        if (found.ClusterId != options.ClusterId)
-            throw WrongDirectory($"The directory {_root.Path} belongs to cluster {found.ClusterId}, not to {options.ClusterId}.");
-        if (found.NodeId != options.NodeId && !options.UsesDiscovery)
+        if (storedIdentity.ClusterId != options.ClusterId)
+            throw WrongDirectoryError($"The directory {_root.Path} belongs to cluster {storedIdentity.ClusterId}, not to {options.ClusterId}.");
+        if (storedIdentity.NodeId != options.NodeId && !options.UsesDiscovery)
         {
             // Such a large ID was generated, not configured.
-            string advice = found.NodeId.Value > int.MaxValue ? " If the directory was used with Peers, set Peers again." : "";
-            throw WrongDirectory($"The directory {_root.Path} belongs to node {found.NodeId}, not to node {options.NodeId}.{advice}");
+            string advice = storedIdentity.NodeId.Value > int.MaxValue ? " If the directory was used with Peers, set Peers again." : "";
+            throw WrongDirectoryError($"The directory {_root.Path} belongs to node {storedIdentity.NodeId}, not to node {options.NodeId}.{advice}");
         }
     }
 
@@ -176,6 +178,6 @@ internal sealed class DataDirectory : IDisposable
     private static NodeId GenerateNodeId() =>
         new((RandomNumberGenerator.GetInt32(100_000, 1_000_000) * 1_000_000L) + RandomNumberGenerator.GetInt32(1_000_000));
 
-    private static RaftKvException WrongDirectory(string message) =>
+    private static RaftKvException WrongDirectoryError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 }

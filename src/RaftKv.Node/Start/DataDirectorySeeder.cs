@@ -17,7 +17,7 @@ internal static class DataDirectorySeeder
     // Marks a directory without an identity as the remains of an interrupted call. It lists the groups that may have files, one ID per line.
     private const string MarkerName = DataDirectoryNames.IncompleteRestoreMarker;
 
-    private static readonly string[] IgnoredFiles = [DataDirectoryNames.Lock, MarkerName, IdentityFile.TemporaryName];
+    private static readonly string[] IgnoredFiles = [DataDirectoryNames.Lock, MarkerName, IdentityFile.TemporaryFileName];
 
     /// <summary>Creates the directory's content.</summary>
     /// <param name="directory">The directory, locked.</param>
@@ -27,8 +27,9 @@ internal static class DataDirectorySeeder
     public static void Create(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
-        if (IdentityFile.Read(root) is { } found)
-            throw DirectoryOccupiedError($"The directory {root.Path} already belongs to node {found.NodeId} of cluster {found.ClusterId}.");
+        if (IdentityFile.Read(root) is { } storedIdentity)
+            throw DirectoryOccupiedError(
+                $"The directory {root.Path} already belongs to node {storedIdentity.NodeId} of cluster {storedIdentity.ClusterId}.");
         Configuration[] configurations =
         [
             .. groups.Select(group => InitialConfigurationFactory.Create(group, options)),
@@ -56,7 +57,7 @@ internal static class DataDirectorySeeder
 
     /// <summary>Rejects a directory whose creation failed or was interrupted, because a member would start there without its state.</summary>
     /// <exception cref="RaftKvException">The directory is unfinished.</exception>
-    public static void RequireFinished(IStorageDirectory root)
+    public static void RequireSeedingFinished(IStorageDirectory root)
     {
         if (root.Exists(MarkerName) && !root.Exists(IdentityFile.Name))
         {

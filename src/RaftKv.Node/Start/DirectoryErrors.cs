@@ -6,8 +6,8 @@ namespace RaftKv.Node.Start;
 /// <summary>The errors for a directory that cannot be used.</summary>
 internal static class DirectoryErrors
 {
-    public static RaftKvException LogMissing(IStorageDirectory root, LogLocation location, string finding) => WrongDirectory(
-        $"The log of the member in {root.Path} is missing: {finding}. It was last in {location.Path}. Mount that disk, or specify the log's new "
+    public static RaftKvException LogMissing(IStorageDirectory root, LogLocation location, string problemText) => WrongDirectory(
+        $"The log of the member in {root.Path} is missing: {problemText}. It was last in {location.Path}. Mount that disk, or specify the log's new "
         + "path. If the log is lost permanently, empty the data directory too, and the other members will resend the data. If there are no other "
         + "members, restore a backup.");
 

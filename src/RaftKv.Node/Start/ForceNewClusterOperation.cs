@@ -13,7 +13,7 @@ namespace RaftKv.Node.Start;
 internal static class ForceNewClusterOperation
 {
     /// <summary>The result of inspecting one group.</summary>
-    public readonly record struct GroupInspection(GroupId Group, EntryStore Store, RaftRestore Restored, string? SkipReason);
+    public readonly record struct GroupInspection(GroupId Group, EntryStore Store, RaftRestore RestoredState, string? SkipReason);
 
     /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
     /// <param name="directory">The directory, whose log has been located.</param>
@@ -22,7 +22,7 @@ internal static class ForceNewClusterOperation
         if (IdentityFile.ReadPending(directory.Root) is not { } nextIdentity)
             return;
         using WriteAheadLog log = directory.OpenCurrentLog();
-        Complete(directory.Root, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, machineApplied: null)]);
+        Complete(directory.Root, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, getAppliedPosition: null)]);
     }
 
     /// <summary>Writes the next identity and completes the move.</summary>
@@ -35,14 +35,14 @@ internal static class ForceNewClusterOperation
     /// <summary>Inspects every group in a log.</summary>
     /// <param name="log">The log.</param>
     /// <param name="self">The member.</param>
-    /// <param name="machineApplied">Returns a group's last applied entry. Null if that was already checked.</param>
+    /// <param name="getAppliedPosition">Returns a group's last applied entry. Null if that was already checked.</param>
     /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
-    public static IEnumerable<GroupInspection> InspectGroups(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? machineApplied)
+    public static IEnumerable<GroupInspection> InspectGroups(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? getAppliedPosition)
     {
-        foreach (long number in log.Groups)
+        foreach (long walGroupId in log.Groups)
         {
-            GroupId group = new(number);
-            if (number >= WalGroupIdMapper.FirstReservedId || log.State(number).IsEmpty)
+            GroupId group = new(walGroupId);
+            if (walGroupId >= WalGroupIdMapper.FirstReservedId || log.State(walGroupId).IsEmpty)
                 continue;
             EntryStore store = new(log, group, Configuration.Empty);
             if (!store.Repair.Damage.IsNone)
@@ -53,18 +53,18 @@ internal static class ForceNewClusterOperation
                 continue;
             }
             bool isInstalling = store.Replacement.IsInstalling;
-            if (isInstalling && machineApplied is null)
+            if (isInstalling && getAppliedPosition is null)
             {
                 throw new RaftKvException(
                     $"Group {group} was installing a snapshot when it stopped, so its last applied entry is unknown. Pass machineApplied to report "
                     + "that entry.",
                     WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
             }
-            RaftRestore restored = store.Restore(self, machineApplied?.Invoke(group) ?? store.Base);
+            RaftRestore restoredState = store.Restore(self, getAppliedPosition?.Invoke(group) ?? store.Base);
             if (isInstalling)
-                store.NewClusterWriter.PersistInstallOutcome(restored);
-            Configuration current = restored.ConfigurationAt(restored.Last);
-            yield return new GroupInspection(group, store, restored, SkipReason(current, self));
+                store.NewClusterWriter.PersistInstallOutcome(restoredState);
+            Configuration currentConfiguration = restoredState.ConfigurationAt(restoredState.Last);
+            yield return new GroupInspection(group, store, restoredState, SkipReason(currentConfiguration, self));
         }
     }
 
@@ -74,7 +74,7 @@ internal static class ForceNewClusterOperation
         foreach (GroupInspection inspection in groups)
         {
             if (inspection.SkipReason is null)
-                inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.Restored, batch);
+                inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.RestoredState, batch);
         }
         log.Append(batch);
         IdentityFile.CommitPending(root);
@@ -84,10 +84,10 @@ internal static class ForceNewClusterOperation
     private static string? SkipReason(EntryStore store, NodeId self) =>
         store.Configuration.IsWitness(self) ? SkipReason(store.Configuration, self) : null;
 
-    private static string? SkipReason(Configuration current, NodeId self)
+    private static string? SkipReason(Configuration currentConfiguration, NodeId self)
     {
-        if (current.IsWitness(self))
+        if (currentConfiguration.IsWitness(self))
             return "is a witness and stores no data";
-        return current.IsMember(self) ? null : "is not a member";
+        return currentConfiguration.IsMember(self) ? null : "is not a member";
     }
 }

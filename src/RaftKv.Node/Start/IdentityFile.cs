@@ -29,9 +29,9 @@ internal static class IdentityFile
 {
     public const string Name = "identity";
 
-    public const string PendingName = "identity.next";
+    public const string PendingFileName = "identity.next";
 
-    public const string TemporaryName = "identity.new";
+    public const string TemporaryFileName = "identity.new";
 
     private const uint Magic = 0x44494B52;
     private const ushort Version = 1;
@@ -48,15 +48,15 @@ internal static class IdentityFile
     public static void Create(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name);
 
     /// <summary>Rewrites the identity with a new log location.</summary>
-    public static void Replace(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name, replaces: true);
+    public static void Replace(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name, overwrite: true);
 
     /// <summary>Durably writes the identity that will replace the current one.</summary>
-    public static void WritePending(IStorageDirectory directory, NodeIdentity next) => Write(directory, next, PendingName);
+    public static void WritePending(IStorageDirectory directory, NodeIdentity nextIdentity) => Write(directory, nextIdentity, PendingFileName);
 
     /// <summary>Replaces the current identity with the pending one in <c>identity.next</c>.</summary>
     public static void CommitPending(IStorageDirectory directory)
     {
-        directory.Rename(PendingName, Name);
+        directory.Rename(PendingFileName, Name);
         directory.Flush();
     }
 
@@ -68,14 +68,14 @@ internal static class IdentityFile
     /// <summary>Reads the pending identity from <c>identity.next</c>. Returns null if there is none.</summary>
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
-    public static NodeIdentity? ReadPending(IStorageDirectory directory) => Read(directory, PendingName);
+    public static NodeIdentity? ReadPending(IStorageDirectory directory) => Read(directory, PendingFileName);
 
     /// <summary>Returns when the identity was written, in Unix seconds, or 0 if the directory is not on a real file system.</summary>
     public static long LastWriteUnixSeconds(IStorageDirectory directory) =>
         new FileInfo(Path.Combine(directory.Path, Name)) is { Exists: true } file ? new DateTimeOffset(file.LastWriteTimeUtc).ToUnixTimeSeconds() : 0;
 
-    private static void Write(IStorageDirectory directory, NodeIdentity identity, string name, bool replaces = false) =>
-        TemporaryFile.Write(directory, TemporaryName, name, Encode(identity), replaces);
+    private static void Write(IStorageDirectory directory, NodeIdentity identity, string name, bool overwrite = false) =>
+        TemporaryFile.Write(directory, TemporaryFileName, name, Encode(identity), overwrite);
 
     private static NodeIdentity? Read(IStorageDirectory directory, string name)
     {
@@ -118,15 +118,15 @@ internal static class IdentityFile
             throw new RaftKvException($"The directory {path} has format {version}, but this version reads up to format {VersionWithLogLocation}.",
                 WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
         }
-        int nameEnd = FixedBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
-        if (version == Version ? nameEnd != content.Length : nameEnd + LocationBytes > content.Length)
+        int clusterIdEnd = FixedBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
+        if (version == Version ? clusterIdEnd != content.Length : clusterIdEnd + LocationBytes > content.Length)
             throw new StorageCorruptException(path, 6, "the length of the cluster name does not match the size of the file");
         return new NodeIdentity(
-            Encoding.ASCII.GetString(content[FixedBytes..nameEnd]),
+            Encoding.ASCII.GetString(content[FixedBytes..clusterIdEnd]),
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(content[8..])),
             BinaryPrimitives.ReadUInt64LittleEndian(content[16..]))
         {
-            ExternalLogLocation = version == Version ? null : DecodeLocation(content[nameEnd..]),
+            ExternalLogLocation = version == Version ? null : DecodeLocation(content[clusterIdEnd..]),
         };
     }
 

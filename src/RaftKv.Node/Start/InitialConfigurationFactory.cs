@@ -43,13 +43,13 @@ internal static class InitialConfigurationFactory
     public static Configuration Create(FoundedGroup group, RaftNodeOptions options)
     {
         NodeId[] members = ResolveMembers(group.Group, group.Members, options);
-        Configuration allVoters = Create(members, options);
+        Configuration allVotersConfiguration = Create(members, options);
         return group.Follows is null && group.Learners.Count == 0
-            ? allVoters
+            ? allVotersConfiguration
             : new Configuration(
                 [.. members.Except(group.Learners)],
                 learners: [.. group.Learners],
-                addresses: allVoters.Addresses,
+                addresses: allVotersConfiguration.Addresses,
                 format: group.Follows is null ? options.Formats.Min : options.Formats.Max);
     }
 

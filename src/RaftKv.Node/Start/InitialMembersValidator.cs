@@ -23,7 +23,7 @@ internal static class InitialMembersValidator
     public static void ThrowIfMismatched(
         PersistedMembership? persisted, NodeId[] configured, RaftNodeOptions options, long incarnation, Action<string> reportUnknown)
     {
-        if (persisted is not { AreInitialMembers: true } || options.AutomaticVoters > 0)
+        if (persisted is not { AreInitialMembers: true } || options.AutomaticVoterCount > 0)
             return;
 
         // Skip the check after a disk replacement: the member may have installed an old snapshot that lists only the initial members.
@@ -33,28 +33,29 @@ internal static class InitialMembersValidator
         string directory = options.DataDirectory ?? options.Storage!.Path;
         if (options.WaitsToJoin && members.Length == 1 && members[0] == options.NodeId)
         {
-            throw WrongDirectory(
+            throw WrongDirectoryError(
                 $"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
                 + "one. Start the member with an empty directory.");
         }
-        NodeId[] unknown = [.. configured.Except(members).Order()];
-        if (unknown.Length == 0 || options.WaitsToJoin)
+        NodeId[] unknownMembers = [.. configured.Except(members).Order()];
+        if (unknownMembers.Length == 0 || options.WaitsToJoin)
             return;
-        if (2 * unknown.Length < configured.Length)
+        if (2 * unknownMembers.Length < configured.Length)
         {
-            reportUnknown(string.Join(", ", unknown));
+            reportUnknown(string.Join(", ", unknownMembers));
             return;
         }
         bool hasAddress = persisted.Current.AddressOf(members[0]) is not null;
         string addressAdvice = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
-        throw WrongDirectory(
-            $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknown)}, which "
-            + $"would bootstrap a second cluster. To keep the data, leave only {Describe(members)} in Members, {addressAdvice}and add the others "
-            + "with ClusterMembers.AddAsync or JoinThrough. Otherwise, start with empty directories on all members.");
+        throw WrongDirectoryError(
+            $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknownMembers)}, "
+            + $"which would bootstrap a second cluster. To keep the data, leave only {Describe(members)} in Members, "
+            + $"{addressAdvice}and add the others with ClusterMembers.AddAsync or JoinThrough. Otherwise, "
+            + "start with empty directories on all members.");
     }
 
     private static string Describe(NodeId[] members) => MemberListFormatter.Format(members);
 
-    private static RaftKvException WrongDirectory(string message) =>
+    private static RaftKvException WrongDirectoryError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 }

@@ -17,13 +17,14 @@ internal sealed class LogDirectory : IDisposable
     private const int CopyBufferBytes = 1024 * 1024;
 
     private readonly IStorageDirectory _root;
-    private readonly bool _isDefault;
+    private readonly bool _isDefaultLocation;
     private IDisposable? _lock;
 
-    private LogDirectory(IStorageDirectory root, IStorageDirectory files, bool isDefault) => (_root, Files, _isDefault) = (root, files, isDefault);
+    private LogDirectory(IStorageDirectory root, IStorageDirectory logFolder, bool isDefaultLocation) =>
+        (_root, LogFolder, _isDefaultLocation) = (root, logFolder, isDefaultLocation);
 
     /// <summary>The directory. It is disposed of with this instance.</summary>
-    public IStorageDirectory Files { get; }
+    public IStorageDirectory LogFolder { get; }
 
     /// <summary>Opens the configured log directory. No log is changed.</summary>
     /// <param name="root">The data directory.</param>
@@ -38,9 +39,9 @@ internal sealed class LogDirectory : IDisposable
                 $"The member in {root.Path} keeps its log in a custom log store. Open it with the same OpenLog as before.");
         }
         if (path is null)
-            return Acquire(root, identity, root.OpenDirectory(DefaultFolderName), isDefault: true);
-        IStorageDirectory files = OpenExternal(root, identity, path);
-        return Acquire(root, identity, files, isDefault: files.Path == Path.Combine(root.Path, DefaultFolderName));
+            return Acquire(root, identity, root.OpenDirectory(DefaultFolderName), isDefaultLocation: true);
+        IStorageDirectory logFolder = OpenExternal(root, identity, path);
+        return Acquire(root, identity, logFolder, isDefaultLocation: logFolder.Path == Path.Combine(root.Path, DefaultFolderName));
     }
 
     /// <summary>
@@ -53,16 +54,16 @@ internal sealed class LogDirectory : IDisposable
 
     /// <summary>Verifies a directory and takes ownership of it. Locks it, unless the data directory's lock covers it.</summary>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
-    public static LogDirectory Acquire(IStorageDirectory root, NodeIdentity? identity, IStorageDirectory files, bool isDefault)
+    public static LogDirectory Acquire(IStorageDirectory root, NodeIdentity? identity, IStorageDirectory logFolder, bool isDefaultLocation)
     {
-        LogDirectory directory = new(root, files, isDefault);
+        LogDirectory directory = new(root, logFolder, isDefaultLocation);
         try
         {
             // Check before locking too, so that the error identifies the owner even while that member is running.
             directory.VerifyOwnership(identity);
-            if (isDefault)
+            if (isDefaultLocation)
                 return directory;
-            directory._lock = DirectoryErrors.Lock(files);
+            directory._lock = DirectoryErrors.Lock(logFolder);
             directory.VerifyOwnership(identity);
             return directory;
         }
@@ -80,12 +81,12 @@ internal sealed class LogDirectory : IDisposable
         if (identity.ExternalLogLocation is not { StoreIdentity: null } location)
             return null;
         using IStorageDirectory defaultFolder = root.OpenDirectory(DefaultFolderName);
-        using IStorageDirectory? files = OsDirectory.OpenExisting(location.Path);
+        using IStorageDirectory? logFolder = OsDirectory.OpenExisting(location.Path);
         // An operator has moved the log back into the data directory.
-        if (LogOwnerFile.Read(defaultFolder) is not null && (files is null || LogOwnerFile.Read(files) is null))
+        if (LogOwnerFile.Read(defaultFolder) is not null && (logFolder is null || LogOwnerFile.Read(logFolder) is null))
             return null;
         // Refuse a copied or moved data directory, because operations on a copy must not touch the original's log.
-        if (files is not null && LogOwnerFile.Read(files) is { } owner && owner.Incarnation == identity.Incarnation
+        if (logFolder is not null && LogOwnerFile.Read(logFolder) is { } owner && owner.Incarnation == identity.Incarnation
             && owner.DataDirectory != root.Path)
         {
             throw DirectoryErrors.WrongDirectory($"The log in {location.Path} was last used with {owner.DataDirectory}, "
@@ -113,30 +114,30 @@ internal sealed class LogDirectory : IDisposable
     public void MigrateAndRecordLocation(NodeIdentity identity, WalOptions options)
     {
         LogOwnerFile owner = new(identity.Incarnation, _root.Path, IsMoveComplete: true);
-        if (!_isDefault && identity.ExternalLogLocation is null)
+        if (!_isDefaultLocation && identity.ExternalLogLocation is null)
         {
-            (owner with { IsMoveComplete = false }).Write(Files);
+            (owner with { IsMoveComplete = false }).Write(LogFolder);
             CopyOrCreateLog(options);
         }
-        NodeIdentity claimed = identity with { ExternalLogLocation = _isDefault ? null : new LogLocation(Files.Path) };
-        if (claimed != identity)
-            IdentityFile.Replace(_root, claimed);
-        LogOwnerFile? found = LogOwnerFile.Read(Files);
-        if (_isDefault)
+        NodeIdentity updatedIdentity = identity with { ExternalLogLocation = _isDefaultLocation ? null : new LogLocation(LogFolder.Path) };
+        if (updatedIdentity != identity)
+            IdentityFile.Replace(_root, updatedIdentity);
+        LogOwnerFile? storedOwner = LogOwnerFile.Read(LogFolder);
+        if (_isDefaultLocation)
         {
-            if (found is not null)
-                LogOwnerFile.Delete(Files);
+            if (storedOwner is not null)
+                LogOwnerFile.Delete(LogFolder);
             return;
         }
-        if (found != owner)
-            owner.Write(Files);
+        if (storedOwner != owner)
+            owner.Write(LogFolder);
         DeleteDefaultLog(_root);
     }
 
     public void Dispose()
     {
         _lock?.Dispose();
-        Files.Dispose();
+        LogFolder.Dispose();
     }
 
     private static void DeleteLog(IStorageDirectory directory)
@@ -166,49 +167,49 @@ internal sealed class LogDirectory : IDisposable
 
     private void VerifyOwnership(NodeIdentity? identity)
     {
-        LogOwnerFile? owner = LogOwnerFile.Read(Files);
+        LogOwnerFile? owner = LogOwnerFile.Read(LogFolder);
         if (owner is not null && owner.Incarnation != identity?.Incarnation)
         {
             if (owner.DataDirectory == _root.Path && identity is { ExternalLogLocation: null })
             {
                 throw DirectoryErrors.WrongDirectory(
-                    $"The log directory {Files.Path} belongs to the data that was in {_root.Path} before it was replaced, for example by a restore. "
-                    + $"Put that data back; or, to continue with the current data, empty {Files.Path}.");
+                    $"The log directory {LogFolder.Path} belongs to the data that was in {_root.Path} before it was replaced, "
+                    + $"for example by a restore. Put that data back; or, to continue with the current data, empty {LogFolder.Path}.");
             }
             string remedy = identity switch
             {
                 null => $"{_root.Path} is empty: mount its disk, or give this member another log directory.",
-                { ExternalLogLocation: { } recorded } => $"The log of the member in {_root.Path} was last in {recorded.Path}.",
+                { ExternalLogLocation: { } recordedLocation } => $"The log of the member in {_root.Path} was last in {recordedLocation.Path}.",
                 _ => $"Give the member in {_root.Path} another log directory.",
             };
             if (identity?.ExternalLogLocation is null)
-                remedy += $" If the data that belongs to that log is lost permanently, empty {Files.Path}.";
+                remedy += $" If the data that belongs to that log is lost permanently, empty {LogFolder.Path}.";
             throw DirectoryErrors.WrongDirectory(
-                $"The log directory {Files.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}");
+                $"The log directory {LogFolder.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}");
         }
-        bool hasLog = ListLogFiles(Files).Length > 0;
+        bool hasLog = ListLogFiles(LogFolder).Length > 0;
         if (identity?.ExternalLogLocation is { } location && (owner is null || !hasLog))
         {
-            string finding = hasLog ? $"the log in {Files.Path} lacks the file that names its owner" : $"{Files.Path} holds no log";
-            throw DirectoryErrors.LogMissing(_root, location, finding);
+            string problemText = hasLog ? $"the log in {LogFolder.Path} lacks the file that names its owner" : $"{LogFolder.Path} holds no log";
+            throw DirectoryErrors.LogMissing(_root, location, problemText);
         }
-        if (identity?.ExternalLogLocation is null && !_isDefault && (owner is null ? hasLog : owner.IsMoveComplete))
+        if (identity?.ExternalLogLocation is null && !_isDefaultLocation && (owner is null ? hasLog : owner.IsMoveComplete))
         {
             throw DirectoryErrors.WrongDirectory(
-                $"The log directory {Files.Path} holds a log that {_root.Path} does not own. Specify an empty log directory. "
+                $"The log directory {LogFolder.Path} holds a log that {_root.Path} does not own. Specify an empty log directory. "
                 + $"Any log in {Path.Combine(_root.Path, DefaultFolderName)} is then moved there.");
         }
     }
 
     private void CopyOrCreateLog(WalOptions options)
     {
-        DeleteLog(Files);
+        DeleteLog(LogFolder);
         using IStorageDirectory defaultFolder = _root.OpenDirectory(DefaultFolderName);
         string[] names = ListLogFiles(defaultFolder);
         foreach (string name in names)
-            Copy(defaultFolder, Files, name);
+            Copy(defaultFolder, LogFolder, name);
         if (names.Length == 0)
-            WriteAheadLog.Open(Files, options).Dispose();
-        Files.Flush();
+            WriteAheadLog.Open(LogFolder, options).Dispose();
+        LogFolder.Flush();
     }
 }

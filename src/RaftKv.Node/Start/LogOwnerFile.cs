@@ -16,8 +16,8 @@ namespace RaftKv.Node.Start;
 internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, bool IsMoveComplete)
 {
     private const string Name = "owner";
-    private const string PendingName = "owner.next";
-    private const string TemporaryName = "owner.new";
+    private const string PendingFileName = "owner.next";
+    private const string TemporaryFileName = "owner.new";
     private const int FixedBytes = 12;
     private const int BytesMax = 128 * 1024;
 
@@ -27,7 +27,7 @@ internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, boo
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     public static LogOwnerFile? Read(IStorageDirectory directory)
     {
-        if (Array.Find([Name, PendingName], directory.Exists) is not { } name)
+        if (Array.Find([Name, PendingFileName], directory.Exists) is not { } name)
             return null;
         using IStorageFile file = directory.Open(name);
         byte[] bytes = new byte[Math.Min(file.Length, BytesMax)];
@@ -45,7 +45,7 @@ internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, boo
     /// <summary>Deletes the file durably.</summary>
     public static void Delete(IStorageDirectory directory)
     {
-        foreach (string name in Array.FindAll([Name, PendingName], directory.Exists))
+        foreach (string name in Array.FindAll([Name, PendingFileName], directory.Exists))
             directory.Delete(name);
         directory.Flush();
     }
@@ -56,10 +56,10 @@ internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, boo
         byte[] bytes = [.. Magic, .. new byte[sizeof(ulong)], .. Encoding.UTF8.GetBytes(DataDirectory), .. new byte[sizeof(uint)]];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(Magic.Length), Incarnation);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(^sizeof(uint)), Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))));
-        TemporaryFile.Write(directory, TemporaryName, IsMoveComplete ? Name : PendingName, bytes, overwrite: true);
-        if (IsMoveComplete && directory.Exists(PendingName))
+        TemporaryFile.Write(directory, TemporaryFileName, IsMoveComplete ? Name : PendingFileName, bytes, overwrite: true);
+        if (IsMoveComplete && directory.Exists(PendingFileName))
         {
-            directory.Delete(PendingName);
+            directory.Delete(PendingFileName);
             directory.Flush();
         }
     }

@@ -41,32 +41,32 @@ public static class MachineFiles
         catch (StorageCorruptException damage) when (store.Replacement.IsPossible(self))
         {
             store.Replacement.Distrust();
-            using (IStorageDirectory files = directory())
-                Quarantine(files);
+            using (IStorageDirectory stateFolder = directory())
+                Quarantine(stateFolder);
             setAside(damage);
             return Open(directory(), open);
         }
     }
 
-    private static IStateMachine Open(IStorageDirectory files, Func<IStorageDirectory, IStateMachine> open)
+    private static IStateMachine Open(IStorageDirectory stateFolder, Func<IStorageDirectory, IStateMachine> open)
     {
         try
         {
-            IStateMachine machine = open(files);
-            (machine as InMemoryStateMachine)?.Open(files);
+            IStateMachine machine = open(stateFolder);
+            (machine as InMemoryStateMachine)?.Open(stateFolder);
             return machine;
         }
         catch
         {
-            files.Dispose();
+            stateFolder.Dispose();
             throw;
         }
     }
 
-    private static void Quarantine(IStorageDirectory files)
+    private static void Quarantine(IStorageDirectory stateFolder)
     {
-        foreach (string name in files.List().Where(name => !name.EndsWith(AsideSuffix, StringComparison.Ordinal)))
-            files.Rename(name, name + AsideSuffix);
-        files.Flush();
+        foreach (string name in stateFolder.List().Where(name => !name.EndsWith(AsideSuffix, StringComparison.Ordinal)))
+            stateFolder.Rename(name, name + AsideSuffix);
+        stateFolder.Flush();
     }
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Persistence;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
 {
-    private const string Suffix = ".wal";
+    private const string SegmentSuffix = ".wal";
     private const string QuarantineSuffix = ".wal.damaged";
 
     /// <summary>
@@ -26,7 +26,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     public static OpenedLog Open(IStorageDirectory directory, WalOptions options, int others, long number)
     {
         ArgumentNullException.ThrowIfNull(directory);
-        StorageCorruptException? unreadable = null;
+        StorageCorruptException? corruptionError = null;
         WriteAheadLog log;
         try
         {
@@ -35,10 +35,11 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         catch (StorageCorruptException corruption) when (others >= 2)
         {
             Quarantine(directory);
-            unreadable = corruption;
+            corruptionError = corruption;
             log = WriteAheadLog.Open(directory, options);
         }
-        return FinishOpening(log, unreadable, number, () => directory.List().Any(name => name.Contains(QuarantineSuffix, StringComparison.Ordinal)));
+        return FinishOpening(
+            log, corruptionError, number, () => directory.List().Any(name => name.Contains(QuarantineSuffix, StringComparison.Ordinal)));
     }
 
     /// <summary>
@@ -53,21 +54,23 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         ArgumentNullException.ThrowIfNull(log);
 
         // Fail before recording the damage, which would overwrite data that an operator might still recover by hand.
-        if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } lost)
+        if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } damageOfUnknownExtent)
         {
             log.Dispose();
-            throw StopReasons.IrreparableLog($"{(lost.Lost.Count == 0 ? "acknowledged writes" : "its term and vote")} ({lost.File}: {lost.What})");
+            throw StopReasons.IrreparableLog(
+                $"{(damageOfUnknownExtent.Lost.Count == 0 ? "acknowledged writes" : "its term and vote")} ({damageOfUnknownExtent.File}: "
+                    + $"{damageOfUnknownExtent.What})");
         }
         return FinishOpening(log, null, number, () => false);
     }
 
-    private static OpenedLog FinishOpening(WriteAheadLog log, StorageCorruptException? unreadable, long epoch, Func<bool> hasQuarantinedFiles)
+    private static OpenedLog FinishOpening(WriteAheadLog log, StorageCorruptException? corruptionError, long epoch, Func<bool> hasQuarantinedFiles)
     {
         try
         {
             LogDamageRecorder.Write(log, epoch, hasQuarantinedFiles());
             WalGroupIdMapper.ReleaseAbandoned(log);
-            return new OpenedLog(log, unreadable);
+            return new OpenedLog(log, corruptionError);
         }
         catch
         {
@@ -79,9 +82,9 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     // Rename the newest file first. After a crash, the remaining files are then an incomplete log, and are renamed at the next start.
     private static void Quarantine(IStorageDirectory directory)
     {
-        foreach (string name in directory.List().Where(name => name.EndsWith(Suffix, StringComparison.Ordinal)).Reverse())
+        foreach (string name in directory.List().Where(name => name.EndsWith(SegmentSuffix, StringComparison.Ordinal)).Reverse())
         {
-            string newName = name[..^Suffix.Length] + QuarantineSuffix;
+            string newName = name[..^SegmentSuffix.Length] + QuarantineSuffix;
             while (directory.Exists(newName))
                 newName += "+";
             directory.RenameNew(name, newName);

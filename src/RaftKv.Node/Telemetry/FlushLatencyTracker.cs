@@ -1,7 +1,7 @@
 namespace RaftKv.Node.Telemetry;
 
 /// <summary>The durations of the log's latest flushes, kept even if metrics have no listener.</summary>
-internal sealed class FlushLatencyTracker(TimeProvider time)
+internal sealed class FlushLatencyTracker(TimeProvider clock)
 {
     private const int FlushesMax = 64;
 
@@ -12,11 +12,11 @@ internal sealed class FlushLatencyTracker(TimeProvider time)
     private long _count;
 
     /// <summary>Records a flush that has just ended.</summary>
-    public void Add(long start)
+    public void Add(long startTimestamp)
     {
-        long end = time.GetTimestamp();
+        long endTimestamp = clock.GetTimestamp();
         lock (_lock)
-            _flushes[_count++ % FlushesMax] = (start, end);
+            _flushes[_count++ % FlushesMax] = (startTimestamp, endTimestamp);
     }
 
     /// <summary>Returns the number of recent flushes and their median duration, which a single pause does not affect.</summary>
@@ -25,10 +25,10 @@ internal sealed class FlushLatencyTracker(TimeProvider time)
         (long Start, long End)[] flushes;
         lock (_lock)
             flushes = _flushes[..(int)Math.Min(_count, FlushesMax)];
-        TimeSpan[] times =
+        TimeSpan[] durations =
         [
-            .. flushes.Where(flush => time.GetElapsedTime(flush.End) < AgeMax).Select(flush => time.GetElapsedTime(flush.Start, flush.End)).Order(),
+            .. flushes.Where(flush => clock.GetElapsedTime(flush.End) < AgeMax).Select(flush => clock.GetElapsedTime(flush.Start, flush.End)).Order(),
         ];
-        return (times.Length, times.Length == 0 ? TimeSpan.Zero : times[(times.Length - 1) / 2]);
+        return (durations.Length, durations.Length == 0 ? TimeSpan.Zero : durations[(durations.Length - 1) / 2]);
     }
 }

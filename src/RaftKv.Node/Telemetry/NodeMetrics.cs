@@ -39,12 +39,12 @@ internal sealed class NodeMetrics : IDisposable
     private readonly Histogram<double> _logWriteSeconds;
     private readonly Histogram<long> _applyBatchSize;
     private readonly Histogram<long> _logWriteBytes;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _clock;
 
     public NodeMetrics(RaftNodeOptions options)
     {
-        _time = options.TimeProvider;
-        Flushes = new FlushLatencyTracker(_time);
+        _clock = options.TimeProvider;
+        FlushLatency = new FlushLatencyTracker(_clock);
         _meter = new Meter(new MeterOptions(Name)
         {
             Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", options.NodeId.Value)],
@@ -73,13 +73,13 @@ internal sealed class NodeMetrics : IDisposable
         _logWriteBytes = _meter.CreateHistogram<long>("raftkv.log.write.size", "By");
     }
 
-    public FlushLatencyTracker Flushes { get; }
+    public FlushLatencyTracker FlushLatency { get; }
 
     /// <summary>Whether the commit latency has a listener.</summary>
     public bool IsCommitLatencyEnabled => _commitSeconds.Enabled;
 
     /// <summary>Returns a timestamp to pass back when the operation ends.</summary>
-    public long GetStartTimestamp() => _time.GetTimestamp();
+    public long GetStartTimestamp() => _clock.GetTimestamp();
 
     /// <summary>Registers the gauges of a host.</summary>
     public void RegisterGauges(IHostMetricsSource host)
@@ -142,7 +142,7 @@ internal sealed class NodeMetrics : IDisposable
 
     public void RecordRefusedConnection() => _connectionsRefused.Add(1);
 
-    public void RecordRepairedEntries(int entries) => _repairedEntries.Add(entries);
+    public void RecordRepairedEntries(int entryCount) => _repairedEntries.Add(entryCount);
 
     /// <summary>A slice of the state was compared.</summary>
     public void RecordAttestation(string outcome) => _attestedSlices.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
@@ -158,15 +158,15 @@ internal sealed class NodeMetrics : IDisposable
 
     public void RecordCommit(long startTimestamp) => _commitSeconds.Record(SecondsSince(startTimestamp));
 
-    public void RecordApply(int entries, long startTimestamp)
+    public void RecordApply(int entryCount, long startTimestamp)
     {
-        _applyBatchSize.Record(entries);
+        _applyBatchSize.Record(entryCount);
         _applySeconds.Record(SecondsSince(startTimestamp));
     }
 
     public void RecordLogWrite(long bytes, long startTimestamp)
     {
-        Flushes.Add(startTimestamp);
+        FlushLatency.Add(startTimestamp);
         _logWriteBytes.Record(bytes);
         _logWriteSeconds.Record(SecondsSince(startTimestamp));
     }
@@ -196,5 +196,5 @@ internal sealed class NodeMetrics : IDisposable
             .Select(sample => new Measurement<long>(sample.Value!.Value, new KeyValuePair<string, object?>("raftkv.group", sample.Id.Value))),
         unit);
 
-    private double SecondsSince(long startTimestamp) => _time.GetElapsedTime(startTimestamp).TotalSeconds;
+    private double SecondsSince(long startTimestamp) => _clock.GetElapsedTime(startTimestamp).TotalSeconds;
 }

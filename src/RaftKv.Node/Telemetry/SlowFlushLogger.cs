@@ -4,23 +4,24 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Telemetry;
 
 /// <summary>Logs flushes of the log that take a second or longer, at most twice a minute. Only the log's thread calls it.</summary>
-internal sealed class SlowFlushLogger(ILogger logger, NodeId self, TimeProvider time)
+internal sealed class SlowFlushLogger(ILogger logger, NodeId self, TimeProvider clock)
 {
     // The threshold of etcd's "slow fdatasync" warning.
     private static readonly TimeSpan Threshold = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromSeconds(30);
 
-    private long _beganAt;
-    private long? _warnedAt;
+    private long _flushStartTimestamp;
+    private long? _lastWarningTimestamp;
 
-    public void OnFlushStarted() => _beganAt = time.GetTimestamp();
+    public void OnFlushStarted() => _flushStartTimestamp = clock.GetTimestamp();
 
     public void OnFlushCompleted()
     {
-        TimeSpan elapsed = time.GetElapsedTime(_beganAt);
-        if (elapsed < Threshold || (_warnedAt is { } at && time.GetElapsedTime(at) < WarningInterval))
+        TimeSpan elapsed = clock.GetElapsedTime(_flushStartTimestamp);
+        if (elapsed < Threshold
+            || (_lastWarningTimestamp is { } lastWarningTimestamp && clock.GetElapsedTime(lastWarningTimestamp) < WarningInterval))
             return;
-        _warnedAt = time.GetTimestamp();
+        _lastWarningTimestamp = clock.GetTimestamp();
         NodeLog.SlowFlush(logger, self, (long)elapsed.TotalMilliseconds);
     }
 }

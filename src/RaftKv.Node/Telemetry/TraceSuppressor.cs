@@ -18,10 +18,10 @@ internal static class TraceSuppressor
 
     private static Activity CreateParent()
     {
-        Activity? caller = Activity.Current;
+        Activity? callerActivity = Activity.Current;
         Activity.Current = null;
         Activity parent = new Activity("raftkv.background") { IsAllDataRequested = false }.Start();
-        Activity.Current = caller;
+        Activity.Current = callerActivity;
         return parent;
     }
 }

@@ -13,13 +13,13 @@ internal static class AsTaskContinuationDetector
 
     private sealed class CapturingTaskSource : IValueTaskSource
     {
-        private Action<object?>? _captured;
+        private Action<object?>? _capturedContinuation;
 
         public static Action<object?>? Capture()
         {
-            CapturingTaskSource probe = new();
-            _ = new ValueTask(probe, 0).AsTask();
-            return probe._captured;
+            CapturingTaskSource capturingSource = new();
+            _ = new ValueTask(capturingSource, 0).AsTask();
+            return capturingSource._capturedContinuation;
         }
 
         public void GetResult(short token) =>
@@ -28,15 +28,15 @@ internal static class AsTaskContinuationDetector
         public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
 
         public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
-            _captured = continuation;
+            _capturedContinuation = continuation;
     }
 
     /// <summary>For value tasks with a result.</summary>
-    internal sealed class ForResult<T> : IValueTaskSource<T>
+    internal sealed class CapturingResultTaskSource<T> : IValueTaskSource<T>
     {
-        private Action<object?>? _captured;
+        private Action<object?>? _capturedContinuation;
 
-        private ForResult()
+        private CapturingResultTaskSource()
         {
         }
 
@@ -48,13 +48,13 @@ internal static class AsTaskContinuationDetector
         public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
 
         public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
-            _captured = continuation;
+            _capturedContinuation = continuation;
 
         private static Action<object?>? Capture()
         {
-            ForResult<T> probe = new();
-            _ = new ValueTask<T>(probe, 0).AsTask();
-            return probe._captured;
+            CapturingResultTaskSource<T> capturingSource = new();
+            _ = new ValueTask<T>(capturingSource, 0).AsTask();
+            return capturingSource._capturedContinuation;
         }
     }
 }

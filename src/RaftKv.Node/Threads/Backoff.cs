@@ -8,17 +8,17 @@ namespace RaftKv.Node.Threads;
 /// <param name="random">Returns a number from 0 to 1. If given, each delay is shortened by up to half, so that retries are not in lockstep.</param>
 internal sealed class Backoff(TimeSpan initialDelay, TimeSpan maxDelay, Func<double>? random = null)
 {
-    private long _failures;
+    private long _failureCount;
 
     /// <summary>Creates the backoff for attempts to reach another member.</summary>
     public static Backoff ForPeerReconnects(ulong seed) =>
         new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1), new SplittableRandom(seed).NextDouble);
 
     /// <summary>Returns the delay after a number of consecutive failures, counted from 1, for callers that keep the count.</summary>
-    public static TimeSpan Delay(TimeSpan initialDelay, TimeSpan maxDelay, long failures) =>
-        TimeSpan.FromTicks((long)Math.Min(initialDelay.Ticks * Math.Pow(2, Math.Min(failures - 1, 62)), maxDelay.Ticks));
+    public static TimeSpan Delay(TimeSpan initialDelay, TimeSpan maxDelay, long failureCount) =>
+        TimeSpan.FromTicks((long)Math.Min(initialDelay.Ticks * Math.Pow(2, Math.Min(failureCount - 1, 62)), maxDelay.Ticks));
 
-    public TimeSpan Next() => Delay(initialDelay, maxDelay, ++_failures) * (random is null ? 1 : 0.5 + (random() / 2));
+    public TimeSpan NextDelay() => Delay(initialDelay, maxDelay, ++_failureCount) * (random is null ? 1 : 0.5 + (random() / 2));
 
-    public void Reset() => _failures = 0;
+    public void Reset() => _failureCount = 0;
 }

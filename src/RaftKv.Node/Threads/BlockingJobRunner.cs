@@ -1,11 +1,11 @@
 namespace RaftKv.Node.Threads;
 
 /// <summary>Runs long jobs, such as backups and erasures. They block on I/O, so each gets a dedicated thread outside the thread pool.</summary>
-internal sealed class BlockingJobRunner(TimeProvider time)
+internal sealed class BlockingJobRunner(TimeProvider clock)
 {
-    public TimeProvider Time => time;
+    public TimeProvider Clock => clock;
 
-    public Scheduler Scheduler { get; } = Scheduler.Of(time);
+    public Scheduler Scheduler { get; } = Scheduler.Of(clock);
 
     public Task Run(Func<Task> job) => Scheduler.RunAsync(job);
 

@@ -23,7 +23,7 @@ public sealed partial class ContinuousClock : TimeProvider
     private ContinuousClock()
     {
         // If the system lacks this clock, fall back to the runtime's.
-        if (_clockId is { } clock && GetTime(clock, out _) != 0)
+        if (_clockId is { } clockId && GetTime(clockId, out _) != 0)
             _clockId = null;
     }
 
@@ -36,9 +36,9 @@ public sealed partial class ContinuousClock : TimeProvider
     /// <inheritdoc/>
     public override long GetTimestamp()
     {
-        if (_clockId is not { } clock)
+        if (_clockId is not { } clockId)
             return System.GetTimestamp();
-        _ = GetTime(clock, out TimeSpec now);
+        _ = GetTime(clockId, out TimeSpec now);
         return now.Seconds * NanosecondsPerSecond + now.Nanoseconds;
     }
 

@@ -13,7 +13,7 @@ internal sealed class DedicatedThread : SynchronizationContext
     public static DedicatedThread MarkerContext { get; } = new();
 
     /// <summary>Marks the current thread until the result is disposed of.</summary>
-    public static Scope MarkCurrentThread() => new(MarkerContext);
+    public static SynchronizationContextScope MarkCurrentThread() => new(MarkerContext);
 
     /// <summary>Starts a thread that is permanently marked.</summary>
     public static void Start(string name, Action run) => new Thread(() =>
@@ -42,16 +42,16 @@ internal sealed class DedicatedThread : SynchronizationContext
     }
 
     /// <summary>Restores the previous context when disposed of.</summary>
-    internal readonly ref struct Scope
+    internal readonly ref struct SynchronizationContextScope
     {
-        private readonly SynchronizationContext? _previous;
+        private readonly SynchronizationContext? _previousContext;
 
-        public Scope(SynchronizationContext? context)
+        public SynchronizationContextScope(SynchronizationContext? context)
         {
-            _previous = Current;
+            _previousContext = Current;
             SetSynchronizationContext(context);
         }
 
-        public void Dispose() => SetSynchronizationContext(_previous);
+        public void Dispose() => SetSynchronizationContext(_previousContext);
     }
 }

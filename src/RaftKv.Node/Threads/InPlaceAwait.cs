@@ -21,10 +21,10 @@ internal static class InPlaceAwait
     public static Awaitable<T> InPlace<T>(this Task<T> task) => new ValueTask<T>(task).InPlace();
 
     // The awaiter captures the current synchronization context, so install one that runs the continuation inline.
-    private static void Continue<TAwaiter>(in TAwaiter awaiter, Action continuation)
+    private static void RegisterContinuation<TAwaiter>(in TAwaiter awaiter, Action continuation)
         where TAwaiter : struct, ICriticalNotifyCompletion
     {
-        SynchronizationContext? previous = SynchronizationContext.Current;
+        SynchronizationContext? previousContext = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(InlineContext.Instance);
         try
         {
@@ -32,7 +32,7 @@ internal static class InPlaceAwait
         }
         finally
         {
-            SynchronizationContext.SetSynchronizationContext(previous);
+            SynchronizationContext.SetSynchronizationContext(previousContext);
         }
     }
 
@@ -47,7 +47,7 @@ internal static class InPlaceAwait
 
         public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
 
-        public void UnsafeOnCompleted(Action continuation) => Continue(awaiter, continuation);
+        public void UnsafeOnCompleted(Action continuation) => RegisterContinuation(awaiter, continuation);
     }
 
     /// <inheritdoc cref="Awaitable"/>
@@ -61,7 +61,7 @@ internal static class InPlaceAwait
 
         public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
 
-        public void UnsafeOnCompleted(Action continuation) => Continue(awaiter, continuation);
+        public void UnsafeOnCompleted(Action continuation) => RegisterContinuation(awaiter, continuation);
     }
 
     private sealed class InlineContext : SynchronizationContext

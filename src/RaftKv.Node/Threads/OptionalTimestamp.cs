@@ -18,5 +18,6 @@ internal sealed class OptionalTimestamp
     public void SetOnce(TimeProvider time) => Interlocked.CompareExchange(ref _timestamp, time.GetTimestamp(), Unset);
 
     /// <summary>Returns the time since the event, or null if none is recorded. Null is neither less nor greater than any duration.</summary>
-    public TimeSpan? Elapsed(TimeProvider time) => Volatile.Read(ref _timestamp) is not Unset and var at ? time.GetElapsedTime(at) : null;
+    public TimeSpan? Elapsed(TimeProvider time) =>
+        Volatile.Read(ref _timestamp) is not Unset and var timestamp ? time.GetElapsedTime(timestamp) : null;
 }

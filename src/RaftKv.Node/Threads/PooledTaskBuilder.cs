@@ -59,7 +59,7 @@ internal struct PooledTaskBuilder<T>
             box.StateMachine = stateMachine;
         }
         box.Context = ExecutionContext.Capture();
-        return box.Resume;
+        return box.MoveNextAction;
     }
 
     private sealed class FailedTaskSource : AsyncMethodTaskSource<T>
@@ -77,9 +77,9 @@ internal struct PooledTaskBuilder<T>
 
         public TMethod? StateMachine;
 
-        public StateMachineBox() => Resume = Run;
+        public StateMachineBox() => MoveNextAction = Run;
 
-        public Action Resume { get; }
+        public Action MoveNextAction { get; }
 
         public ExecutionContext? Context { get; set; }
 

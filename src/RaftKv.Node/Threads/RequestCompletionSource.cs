@@ -52,7 +52,7 @@ internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskS
 
     private void Cancel(CancellationToken token)
     {
-        using DedicatedThread.Scope scope = DedicatedThread.MarkCurrentThread();
+        using DedicatedThread.SynchronizationContextScope scope = DedicatedThread.MarkCurrentThread();
         TryFail(new TaskCanceledException(null, null, token));
     }
 }

@@ -12,9 +12,9 @@ namespace RaftKv;
 /// </remarks>
 internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskSource
 {
-    private const int Pending = 0;
-    private const int Awaited = 1;
-    private const int Completed = 2;
+    private const int PendingPhase = 0;
+    private const int AwaitedPhase = 1;
+    private const int CompletedPhase = 2;
 
     private static readonly Action<object?> _wakeWaiterCallback = static waiter => ((ManualResetEventSlim)waiter!).Set();
     private static readonly SendOrPostCallback _continueCallback = static source => ((ReusableTaskSource<T>)source!).InvokeContinuation();
@@ -26,7 +26,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
 
     // The caller's continuation and its contexts. Written before the phase becomes Awaited.
     private Action<object?>? _continuation;
-    private object? _state;
+    private object? _continuationState;
     private object? _scheduler;
     private ExecutionContext? _executionContext;
 
@@ -62,7 +62,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     public ValueTaskSourceStatus GetStatus(short token)
     {
         ValidateToken(token);
-        if (Volatile.Read(ref _phase) != Completed)
+        if (Volatile.Read(ref _phase) != CompletedPhase)
             return ValueTaskSourceStatus.Pending;
         return _failure?.SourceException switch
         {
@@ -79,22 +79,22 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
             _scheduler = CurrentScheduler();
         if ((flags & ValueTaskSourceOnCompletedFlags.FlowExecutionContext) != 0)
             _executionContext = ExecutionContext.Capture();
-        (_continuation, _state) = (continuation, state);
-        int previousPhase = Interlocked.CompareExchange(ref _phase, Awaited, Pending);
-        if (previousPhase == Awaited)
+        (_continuation, _continuationState) = (continuation, state);
+        int previousPhase = Interlocked.CompareExchange(ref _phase, AwaitedPhase, PendingPhase);
+        if (previousPhase == AwaitedPhase)
             throw new InvalidOperationException("A ValueTask was awaited twice concurrently. Await it once, or call AsTask.");
-        if (previousPhase == Completed)
+        if (previousPhase == CompletedPhase)
             ScheduleContinuation(canRunInline: false);
     }
 
     public T GetResult(short token)
     {
         ValidateToken(token);
-        if (Volatile.Read(ref _phase) != Completed)
+        if (Volatile.Read(ref _phase) != CompletedPhase)
             Wait(token);
         (T? result, ExceptionDispatchInfo? failure) = (_result, _failure);
-        (_result, _failure, _continuation, _state, _scheduler, _executionContext) = (default, null, null, null, null, null);
-        (_phase, _isCompletionReserved) = (Pending, 0);
+        (_result, _failure, _continuation, _continuationState, _scheduler, _executionContext) = (default, null, null, null, null, null);
+        (_phase, _isCompletionReserved) = (PendingPhase, 0);
         Version++;
         OnResultConsumed();
         failure?.Throw();
@@ -118,14 +118,14 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     // After the exchange, the caller may take the result and reuse the object, so touch it only if a continuation was registered.
     private void SignalCompletion()
     {
-        if (Interlocked.Exchange(ref _phase, Completed) == Awaited)
+        if (Interlocked.Exchange(ref _phase, CompletedPhase) == AwaitedPhase)
             ScheduleContinuation(CanRunInline());
     }
 
     private void ScheduleContinuation(bool canRunInline)
     {
         // Run these inline, because they are not application code: one wakes a blocked thread, and the others complete a task that schedules its own.
-        if (_continuation == _wakeWaiterCallback || _continuation == AsTaskContinuationDetector.ForResult<T>.Continuation
+        if (_continuation == _wakeWaiterCallback || _continuation == AsTaskContinuationDetector.CapturingResultTaskSource<T>.Continuation
             || _continuation == AsTaskContinuationDetector.Continuation)
             InvokeContinuation();
         else if (_scheduler is SynchronizationContext context)
@@ -137,25 +137,25 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
         else if (canRunInline)
             InvokeContinuation();
         else if (_executionContext is null)
-            ThreadPool.UnsafeQueueUserWorkItem(_continuation!, _state, preferLocal: true);
+            ThreadPool.UnsafeQueueUserWorkItem(_continuation!, _continuationState, preferLocal: true);
         else
             ThreadPool.UnsafeQueueUserWorkItem(static source => source.InvokeContinuation(), this, preferLocal: true);
     }
 
     private void InvokeContinuation()
     {
-        (Action<object?> next, object? state) = (_continuation!, _state);
+        (Action<object?> continuation, object? state) = (_continuation!, _continuationState);
         if (_executionContext is { } context)
-            ExecutionContext.Run(context, new ContextCallback(next), state);
+            ExecutionContext.Run(context, new ContextCallback(continuation), state);
         else
-            next(state);
+            continuation(state);
     }
 
     private void Wait(short token)
     {
-        ManualResetEventSlim completed = new();
-        OnCompleted(_wakeWaiterCallback, completed, token, ValueTaskSourceOnCompletedFlags.None);
-        completed.Wait();
+        ManualResetEventSlim completedEvent = new();
+        OnCompleted(_wakeWaiterCallback, completedEvent, token, ValueTaskSourceOnCompletedFlags.None);
+        completedEvent.Wait();
     }
 
     private void ValidateToken(short token)

@@ -17,7 +17,7 @@ internal abstract class Scheduler : TimeProvider
     public static Scheduler Of(TimeProvider time) => time switch
     {
         Scheduler scheduler => scheduler,
-        ExceptionCatchingTimeProvider guarded => Of(guarded.Clock),
+        ExceptionCatchingTimeProvider wrapper => Of(wrapper.Clock),
         _ => ThreadScheduler.Instance,
     };
 
@@ -46,5 +46,5 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>
     /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThread"/>.
     /// </summary>
-    public DedicatedThread.Scope EnterContext() => new(Context);
+    public DedicatedThread.SynchronizationContextScope EnterContext() => new(Context);
 }

@@ -8,23 +8,23 @@ internal static class SharedPool<T>
     private const int Capacity = 1024;
 
     private static readonly Lock _lock = new();
-    private static readonly Stack<T> _pooled = new();
+    private static readonly Stack<T> _sharedItems = new();
 
     // One cached object for each thread, so that a thread that completes one request and starts the next needs no lock.
     [ThreadStatic]
-    private static T? _threadLocal;
+    private static T? _threadLocalItem;
 
     public static T Rent()
     {
-        if (_threadLocal is { } cached)
+        if (_threadLocalItem is { } threadLocalItem)
         {
-            _threadLocal = null;
-            return cached;
+            _threadLocalItem = null;
+            return threadLocalItem;
         }
         lock (_lock)
         {
-            if (_pooled.TryPop(out T? pooled))
-                return pooled;
+            if (_sharedItems.TryPop(out T? sharedItem))
+                return sharedItem;
         }
         return new T();
     }
@@ -32,15 +32,15 @@ internal static class SharedPool<T>
     /// <summary>Returns an object to the pool. Nothing else may still refer to it.</summary>
     public static void Return(T item)
     {
-        if (_threadLocal is null)
+        if (_threadLocalItem is null)
         {
-            _threadLocal = item;
+            _threadLocalItem = item;
             return;
         }
         lock (_lock)
         {
-            if (_pooled.Count < Capacity)
-                _pooled.Push(item);
+            if (_sharedItems.Count < Capacity)
+                _sharedItems.Push(item);
         }
     }
 }

@@ -9,10 +9,10 @@ internal sealed class ThreadTimeProvider : TimeProvider
 {
     private readonly object _gate = new();
     private readonly HashSet<ThreadTimer> _timers = [];
-    private readonly List<ThreadTimer> _due = [];
+    private readonly List<ThreadTimer> _dueTimers = [];
 
     // When the thread next checks the timers.
-    private long _wakesAt = long.MaxValue;
+    private long _wakeTimestamp = long.MaxValue;
     private bool _hasThread;
 
     private ThreadTimeProvider()
@@ -45,11 +45,11 @@ internal sealed class ThreadTimeProvider : TimeProvider
                 _timers.Remove(timer);
                 return;
             }
-            timer.DueAt = GetTimestamp() + ToTimestampUnits(dueTime);
+            timer.DueTimestamp = GetTimestamp() + ToTimestampUnits(dueTime);
             _timers.Add(timer);
             if (!_hasThread)
                 DedicatedThread.Start("RaftKv time", Run);
-            else if (timer.DueAt < _wakesAt)
+            else if (timer.DueTimestamp < _wakeTimestamp)
                 Monitor.Pulse(_gate);
             _hasThread = true;
         }
@@ -62,19 +62,19 @@ internal sealed class ThreadTimeProvider : TimeProvider
             lock (_gate)
             {
                 while (!CollectDueTimers())
-                    Wait();
+                    WaitForNextTimer();
             }
-            foreach (ThreadTimer timer in _due)
+            foreach (ThreadTimer timer in _dueTimers)
                 timer.Fire();
-            _due.Clear();
+            _dueTimers.Clear();
         }
     }
 
-    private void Wait()
+    private void WaitForNextTimer()
     {
-        double remainingMs = _wakesAt == long.MaxValue
+        double remainingMs = _wakeTimestamp == long.MaxValue
             ? Timeout.Infinite
-            : Math.Max(0, Math.Ceiling(GetElapsedTime(GetTimestamp(), _wakesAt).TotalMilliseconds));
+            : Math.Max(0, Math.Ceiling(GetElapsedTime(GetTimestamp(), _wakeTimestamp).TotalMilliseconds));
         Monitor.Wait(_gate, (int)Math.Min(remainingMs, int.MaxValue));
     }
 
@@ -82,30 +82,30 @@ internal sealed class ThreadTimeProvider : TimeProvider
     private bool CollectDueTimers()
     {
         long now = GetTimestamp();
-        _wakesAt = long.MaxValue;
+        _wakeTimestamp = long.MaxValue;
         foreach (ThreadTimer timer in _timers)
         {
-            if (timer.DueAt <= now)
-                _due.Add(timer);
+            if (timer.DueTimestamp <= now)
+                _dueTimers.Add(timer);
             else
-                _wakesAt = Math.Min(_wakesAt, timer.DueAt);
+                _wakeTimestamp = Math.Min(_wakeTimestamp, timer.DueTimestamp);
         }
-        foreach (ThreadTimer timer in _due)
+        foreach (ThreadTimer timer in _dueTimers)
         {
             // Missed periods are skipped.
-            long next = timer.DueAt + timer.Period;
-            timer.DueAt = next > now ? next : now + timer.Period;
+            long nextDueTimestamp = timer.DueTimestamp + timer.Period;
+            timer.DueTimestamp = nextDueTimestamp > now ? nextDueTimestamp : now + timer.Period;
             if (timer.Period == 0)
                 _timers.Remove(timer);
         }
-        return _due.Count > 0;
+        return _dueTimers.Count > 0;
     }
 
     private long ToTimestampUnits(TimeSpan time) => (long)(time.TotalSeconds * TimestampFrequency);
 
     private sealed class ThreadTimer(ThreadTimeProvider time, TimerCallback callback, object? state) : ITimer
     {
-        public long DueAt { get; set; }
+        public long DueTimestamp { get; set; }
 
         /// <summary>0 for a timer that fires once.</summary>
         public long Period { get; set; }

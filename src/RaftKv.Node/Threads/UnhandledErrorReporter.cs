@@ -8,11 +8,11 @@ internal static class UnhandledErrorReporter
     /// <summary>
     /// Passes an exception to its owner. If there is no owner, or the owner throws too (out of memory, or in a logger), writes it to the trace.
     /// </summary>
-    public static void Report(Exception unexpected, Action<Exception>? handler)
+    public static void Report(Exception unhandledError, Action<Exception>? handler)
     {
         try
         {
-            handler?.Invoke(unexpected);
+            handler?.Invoke(unhandledError);
             if (handler is not null)
                 return;
         }
@@ -20,14 +20,14 @@ internal static class UnhandledErrorReporter
         {
             TryTrace(handlerError);
         }
-        TryTrace(unexpected);
+        TryTrace(unhandledError);
     }
 
-    private static void TryTrace(Exception unexpected)
+    private static void TryTrace(Exception unhandledError)
     {
         try
         {
-            Trace.TraceError("RaftKv: {0}", unexpected);
+            Trace.TraceError("RaftKv: {0}", unhandledError);
         }
         catch (OutOfMemoryException)
         {

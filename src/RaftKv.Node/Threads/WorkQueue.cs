@@ -7,22 +7,23 @@ namespace RaftKv.Node.Threads;
 /// The work may pause (<see cref="Executor.PauseAsync"/>); later items wait for it. The first exception ends the queue permanently, and items that
 /// are queued afterwards are dropped.
 /// </remarks>
-internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work, Action<Exception> onError) : IPoolWorkItem, IInlinableWorkItem
+internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> processBatch, Action<Exception> onError)
+    : IPoolWorkItem, IInlinableWorkItem
 {
     private readonly Lock _lock = new();
     private readonly TaskCompletionSource _completion = new();
-    private List<T> _queued = [];
+    private List<T> _queuedItems = [];
     private List<T> _batch = [];
-    private bool _scheduled;
-    private bool _stopping;
+    private bool _isScheduled;
+    private bool _isStopping;
 
     /// <summary>Creates a queue whose work never pauses.</summary>
-    public WorkQueue(Executor pool, Action<List<T>> work, Action<Exception> onError)
+    public WorkQueue(Executor pool, Action<List<T>> processBatch, Action<Exception> onError)
         : this(
             pool,
             items =>
             {
-                work(items);
+                processBatch(items);
                 return ValueTask.CompletedTask;
             },
             onError)
@@ -38,7 +39,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
         get
         {
             lock (_lock)
-                return _queued.Count;
+                return _queuedItems.Count;
         }
     }
 
@@ -53,11 +54,11 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     {
         lock (_lock)
         {
-            if (_stopping)
+            if (_isStopping)
                 return false;
-            _queued.Add(item);
-            bool isIdle = !_scheduled;
-            _scheduled = true;
+            _queuedItems.Add(item);
+            bool isIdle = !_isScheduled;
+            _isScheduled = true;
             return isIdle;
         }
     }
@@ -73,8 +74,8 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     {
         lock (_lock)
         {
-            _stopping = true;
-            if (_scheduled)
+            _isStopping = true;
+            if (_isScheduled)
                 return _completion.Task;
         }
         _completion.TrySetResult();
@@ -87,13 +88,13 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     {
         lock (_lock)
         {
-            if (_queued.Count <= itemsMax)
-                (_batch, _queued) = (_queued, _batch);
+            if (_queuedItems.Count <= itemsMax)
+                (_batch, _queuedItems) = (_queuedItems, _batch);
         }
         try
         {
             if (_batch.Count > 0)
-                await work(_batch).InPlace();
+                await processBatch(_batch).InPlace();
             _batch.Clear();
             if (IsMoreQueued())
                 pool.Add(this);
@@ -102,8 +103,8 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
         {
             lock (_lock)
             {
-                _stopping = true;
-                _queued.Clear();
+                _isStopping = true;
+                _queuedItems.Clear();
             }
             UnhandledErrorReporter.Report(e, onError);
             _completion.TrySetResult();
@@ -114,10 +115,10 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     {
         lock (_lock)
         {
-            if (_queued.Count > 0)
+            if (_queuedItems.Count > 0)
                 return true;
-            _scheduled = false;
-            if (!_stopping)
+            _isScheduled = false;
+            if (!_isStopping)
                 return false;
         }
         _completion.TrySetResult();

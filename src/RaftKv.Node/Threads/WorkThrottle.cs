@@ -4,38 +4,38 @@ namespace RaftKv.Node.Threads;
 /// Throttles a job to about half of the time while CPU or disk is contended, so that writers keep their share. Contention is assumed if there is only
 /// one processor, or if the job's steps are slow.
 /// </summary>
-/// <param name="time">The clock for measuring work and pauses.</param>
+/// <param name="clock">The clock for measuring work and pauses.</param>
 /// <param name="sleep">Blocks for at least the given time.</param>
-/// <param name="processors">How many processors the process may use.</param>
-internal sealed class WorkThrottle(TimeProvider time, Action<TimeSpan> sleep, int processors)
+/// <param name="processorCount">How many processors the process may use.</param>
+internal sealed class WorkThrottle(TimeProvider clock, Action<TimeSpan> sleep, int processorCount)
 {
     // A step writes at most a few MiB. A disk that is not saturated finishes it within this time.
     private static readonly TimeSpan UnthrottledStepDuration = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan SleepMin = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan SleepMax = TimeSpan.FromMilliseconds(20);
 
-    private long _lastStepAt = time.GetTimestamp();
-    private long _lastProgressAt = time.GetTimestamp();
+    private long _lastStepAt = clock.GetTimestamp();
+    private long _lastProgressAt = clock.GetTimestamp();
     private TimeSpan _pendingSleep;
 
     /// <summary>The time since the last step or other progress.</summary>
-    public TimeSpan TimeSinceProgress => TimeSpan.FromTicks(Math.Max(0, time.GetElapsedTime(Volatile.Read(ref _lastProgressAt)).Ticks));
+    public TimeSpan TimeSinceProgress => TimeSpan.FromTicks(Math.Max(0, clock.GetElapsedTime(Volatile.Read(ref _lastProgressAt)).Ticks));
 
     /// <summary>Records progress without pausing. Any thread may call it.</summary>
     /// <param name="assumedDuration">For how long the progress is assumed to continue.</param>
     public void RecordProgress(TimeSpan assumedDuration = default) =>
-        Volatile.Write(ref _lastProgressAt, time.GetTimestamp() + (long)(assumedDuration.TotalSeconds * time.TimestampFrequency));
+        Volatile.Write(ref _lastProgressAt, clock.GetTimestamp() + (long)(assumedDuration.TotalSeconds * clock.TimestampFrequency));
 
     public void ThrottleAfterStep()
     {
-        long now = time.GetTimestamp();
-        _pendingSleep += Clamp(time.GetElapsedTime(_lastStepAt, now) - (processors > 1 ? UnthrottledStepDuration : TimeSpan.Zero));
+        long now = clock.GetTimestamp();
+        _pendingSleep += Clamp(clock.GetElapsedTime(_lastStepAt, now) - (processorCount > 1 ? UnthrottledStepDuration : TimeSpan.Zero));
         if (_pendingSleep >= SleepMin)
         {
             // Timers can be coarse (15.6 ms on Windows). Time that is overslept is deducted from the next pause.
             sleep(Clamp(_pendingSleep));
-            long wokeAt = time.GetTimestamp();
-            _pendingSleep = -Clamp(time.GetElapsedTime(now, wokeAt) - Clamp(_pendingSleep));
+            long wokeAt = clock.GetTimestamp();
+            _pendingSleep = -Clamp(clock.GetElapsedTime(now, wokeAt) - Clamp(_pendingSleep));
             now = wokeAt;
         }
         _lastStepAt = now;

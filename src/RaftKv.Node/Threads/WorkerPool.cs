@@ -15,18 +15,18 @@ internal sealed class WorkerPool : Executor
     private readonly int _threadsMax;
     private readonly Lock _lock = new();
     private readonly Queue<Job> _queuedJobs = new();
-    private readonly TaskCompletionSource _ended = new();
+    private readonly TaskCompletionSource _stopCompletion = new();
 
     // One signal per idle thread. It is set outside the lock, because the woken thread takes the lock next.
     private readonly Stack<AutoResetSignal> _idleThreadSignals = new();
     private int _threadCount;
-    private bool _stopping;
+    private bool _isStopping;
 
     // Whether a thread has taken a job since the last call to AddThreadIfBlocked.
     private bool _hasTakenJob;
 
     // Threads that were started or woken, and have not looked for a job yet. While there is one, jobs wait for the CPU and not for a thread.
-    private int _wakingThreads;
+    private int _wakingThreadCount;
     private ITimer? _stallTimer;
 
     /// <summary>Creates a pool. Its threads start on demand.</summary>
@@ -53,19 +53,19 @@ internal sealed class WorkerPool : Executor
 
     protected override void Add(Job job)
     {
-        AutoResetSignal? idle;
+        AutoResetSignal? idleThreadSignal;
         lock (_lock)
         {
             _queuedJobs.Enqueue(job);
-            if (_idleThreadSignals.TryPop(out idle))
-                _wakingThreads++;
+            if (_idleThreadSignals.TryPop(out idleThreadSignal))
+                _wakingThreadCount++;
             else if (_threadCount < _threadsMax)
                 StartThread();
             else if (DetectsStalls)
                 _stallTimer ??= ThreadTimeProvider.Instance.CreateTimer(
                     static pool => ((WorkerPool)pool!).AddThreadIfBlocked(), this, StallCheckInterval, StallCheckInterval);
         }
-        idle?.Set();
+        idleThreadSignal?.Set();
     }
 
     /// <summary>Called periodically. Starts an extra thread if jobs are waiting and none was taken since the last call.</summary>
@@ -73,7 +73,7 @@ internal sealed class WorkerPool : Executor
     {
         lock (_lock)
         {
-            if (!_hasTakenJob && _wakingThreads == 0 && _queuedJobs.Count > 0 && _threadCount < _threadsMax + ExtraThreadsMax)
+            if (!_hasTakenJob && _wakingThreadCount == 0 && _queuedJobs.Count > 0 && _threadCount < _threadsMax + ExtraThreadsMax)
                 StartThread();
             _hasTakenJob = false;
             if (_queuedJobs.Count == 0)
@@ -85,22 +85,22 @@ internal sealed class WorkerPool : Executor
     {
         lock (_lock)
         {
-            _stopping = true;
-            _wakingThreads += _idleThreadSignals.Count;
-            while (_idleThreadSignals.TryPop(out AutoResetSignal? idle))
-                idle.Set();
+            _isStopping = true;
+            _wakingThreadCount += _idleThreadSignals.Count;
+            while (_idleThreadSignals.TryPop(out AutoResetSignal? idleThreadSignal))
+                idleThreadSignal.Set();
             if (_threadCount > 0)
-                return _ended.Task;
+                return _stopCompletion.Task;
         }
-        _ended.TrySetResult();
-        return _ended.Task;
+        _stopCompletion.TrySetResult();
+        return _stopCompletion.Task;
     }
 
     private void StartThread()
     {
         DedicatedThread.Start(_name, Run);
         _threadCount++;
-        _wakingThreads++;
+        _wakingThreadCount++;
     }
 
     private void Run()
@@ -108,7 +108,7 @@ internal sealed class WorkerPool : Executor
         if (SyncContext is not null)
             SynchronizationContext.SetSynchronizationContext(SyncContext);
         AutoResetSignal wakeSignal = new();
-        for (bool isNew = true; WaitForJob(wakeSignal, isNew) is { } work; isNew = false)
+        for (bool isNewThread = true; WaitForJob(wakeSignal, isNewThread) is { } work; isNewThread = false)
         {
             try
             {
@@ -128,16 +128,16 @@ internal sealed class WorkerPool : Executor
         {
             lock (_lock)
             {
-                _wakingThreads -= isWaking ? 1 : 0;
+                _wakingThreadCount -= isWaking ? 1 : 0;
                 if (_queuedJobs.TryDequeue(out Job work))
                 {
                     _hasTakenJob = true;
                     return work;
                 }
                 // An extra thread stays while others are stuck, so that the next job does not wait for a new one.
-                if (_stopping || _idleThreadSignals.Count >= Math.Min(_threadsMax, IdleThreadsMax))
+                if (_isStopping || _idleThreadSignals.Count >= Math.Min(_threadsMax, IdleThreadsMax))
                 {
-                    if (--_threadCount > 0 || !_stopping)
+                    if (--_threadCount > 0 || !_isStopping)
                         return null;
                     break;
                 }
@@ -145,7 +145,7 @@ internal sealed class WorkerPool : Executor
             }
             wakeSignal.Wait();
         }
-        _ended.TrySetResult();
+        _stopCompletion.TrySetResult();
         return null;
     }
 }

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Transport;
 /// Logs connection events, each distinct line at most once per <see cref="SuppressionInterval"/>. Members and unknown clients that reconnect several
 /// times a second would otherwise flood the log. The number of suppressed lines is logged at the end of each interval.
 /// </summary>
-internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider time) : IDisposable
+internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider clock) : IDisposable
 {
     public static readonly TimeSpan SuppressionInterval = TimeSpan.FromMinutes(1);
 
@@ -18,7 +18,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
     private const string OverflowLine = "it closed connections from many other addresses";
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, (long ReportedAt, int Omitted)> _lines = [];
+    private readonly Dictionary<string, (long ReportedAt, int Omitted)> _suppressionByLine = [];
     private ITimer? _timer;
     private bool _isDisposed;
 
@@ -36,16 +36,16 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
             NodeLog.PeerLost(logger, self, peer, addressText, reason);
     }
 
-    public void PeerAccepted(NodeId peer, string remote)
+    public void PeerAccepted(NodeId peer, string remoteAddress)
     {
-        if (ShouldLog($"it accepted member {peer} from {HostOf(remote)}"))
-            NodeLog.PeerAccepted(logger, self, peer, remote);
+        if (ShouldLog($"it accepted member {peer} from {HostOf(remoteAddress)}"))
+            NodeLog.PeerAccepted(logger, self, peer, remoteAddress);
     }
 
-    public void ConnectionRefused(string remote, string reason)
+    public void ConnectionRefused(string remoteAddress, string reason)
     {
-        if (ShouldLog($"it closed the connection from {HostOf(remote)}: {reason}"))
-            NodeLog.ConnectionRefused(logger, self, remote, reason);
+        if (ShouldLog($"it closed the connection from {HostOf(remoteAddress)}: {reason}"))
+            NodeLog.ConnectionRefused(logger, self, remoteAddress, reason);
     }
 
     public void AcceptFailed(string reason)
@@ -67,19 +67,19 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
     {
         lock (_lock)
         {
-            if (!_lines.ContainsKey(line) && _lines.Count >= DistinctLinesMax)
+            if (!_suppressionByLine.ContainsKey(line) && _suppressionByLine.Count >= DistinctLinesMax)
                 line = OverflowLine;
-            long now = time.GetTimestamp();
-            if (!_lines.TryGetValue(line, out (long ReportedAt, int Omitted) known)
-                || (known.Omitted == 0 && time.GetElapsedTime(known.ReportedAt, now) >= SuppressionInterval))
+            long now = clock.GetTimestamp();
+            if (!_suppressionByLine.TryGetValue(line, out (long ReportedAt, int Omitted) suppression)
+                || (suppression.Omitted == 0 && clock.GetElapsedTime(suppression.ReportedAt, now) >= SuppressionInterval))
             {
-                _lines[line] = (now, 0);
+                _suppressionByLine[line] = (now, 0);
                 return true;
             }
-            _lines[line] = known with { Omitted = known.Omitted + 1 };
+            _suppressionByLine[line] = suppression with { Omitted = suppression.Omitted + 1 };
             if (!_isDisposed)
             {
-                _timer ??= time.CreateTimer(
+                _timer ??= clock.CreateTimer(
                     static state => ((ConnectionLogger)state!).LogSuppressedCounts(), this, SuppressionInterval, Timeout.InfiniteTimeSpan);
             }
             return false;
@@ -88,23 +88,24 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
 
     private void LogSuppressedCounts()
     {
-        List<KeyValuePair<string, (long ReportedAt, int Omitted)>> repeated;
+        List<KeyValuePair<string, (long ReportedAt, int Omitted)>> repeatedLines;
         lock (_lock)
         {
             _timer?.Dispose();
             _timer = null;
             if (_isDisposed)
                 return;
-            repeated = [.. _lines.Where(line => line.Value.Omitted > 0)];
-            _lines.Clear();
+            repeatedLines = [.. _suppressionByLine.Where(line => line.Value.Omitted > 0)];
+            _suppressionByLine.Clear();
             // Start a new interval for these lines, because the summary below counts as logging them.
-            foreach ((string line, _) in repeated)
-                _lines[line] = (time.GetTimestamp(), 0);
+            foreach ((string line, _) in repeatedLines)
+                _suppressionByLine[line] = (clock.GetTimestamp(), 0);
         }
-        foreach ((string line, (_, int suppressed)) in repeated)
-            NodeLog.ConnectionRepeated(logger, self, line, suppressed, (int)SuppressionInterval.TotalSeconds);
+        foreach ((string line, (_, int suppressedCount)) in repeatedLines)
+            NodeLog.ConnectionRepeated(logger, self, line, suppressedCount, (int)SuppressionInterval.TotalSeconds);
     }
 
     /// <summary>Strips the port from an address. Each connection uses a new port, so lines with ports would never be recognized as repeats.</summary>
-    public static string HostOf(string remote) => IPEndPoint.TryParse(remote, out IPEndPoint? address) ? address.Address.ToString() : remote;
+    public static string HostOf(string remoteAddress) =>
+        IPEndPoint.TryParse(remoteAddress, out IPEndPoint? address) ? address.Address.ToString() : remoteAddress;
 }

@@ -13,19 +13,19 @@ internal sealed class InboundConnectionRouter(
     Func<NodeId, PeerSender?> findSender)
     : IInboundConnectionHandler
 {
-    private readonly MembershipServer _membership = new(options);
-    private readonly OperatorServer _operators = new(options);
+    private readonly MembershipServer _membershipServer = new(options);
+    private readonly OperatorServer _operatorServer = new(options);
 
     public string Serve(PeerConnection connection, ConnectionPurpose purpose, NodeId from, string remote, CancellationToken stopping)
     {
         switch (purpose)
         {
             case ConnectionPurpose.Membership:
-                return _membership.Serve(connection, from, findSender(from) is not null, stopping);
+                return _membershipServer.Serve(connection, from, findSender(from) is not null, stopping);
             case ConnectionPurpose.Discovery:
                 return probes.Serve(connection);
             case ConnectionPurpose.Operator:
-                return _operators.Serve(connection, remote, stopping);
+                return _operatorServer.Serve(connection, remote, stopping);
             case ConnectionPurpose.Snapshot:
                 return snapshots.Serve(connection, from, stopping);
             default:
@@ -37,7 +37,7 @@ internal sealed class InboundConnectionRouter(
     private string ReceiveMessages(PeerConnection connection, NodeId from, CancellationToken stopping)
     {
         PeerSender? sender = findSender(from);
-        sender?.Inbound.OnOpened(connection.PeerHasLeaseReads);
+        sender?.InboundConnections.OnOpened(connection.PeerHasLeaseReads);
         sender?.RetryNow();
         try
         {
@@ -46,7 +46,7 @@ internal sealed class InboundConnectionRouter(
         }
         finally
         {
-            sender?.Inbound.OnClosed();
+            sender?.InboundConnections.OnClosed();
             findSender(from)?.RetryNow();
         }
     }

@@ -11,10 +11,10 @@ internal static partial class OpenFileLimit
     /// <summary>The limit; <see cref="int.MaxValue"/> where there is none.</summary>
     public static int Read()
     {
-        Span<nuint> softAndHard = stackalloc nuint[2];
-        bool isKnown = (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS())
-            && GetLimit(OperatingSystem.IsLinux() ? LinuxResourceId : MacResourceId, softAndHard) == 0;
-        return isKnown ? (int)Math.Min(softAndHard[0], int.MaxValue) : int.MaxValue;
+        Span<nuint> softAndHardLimits = stackalloc nuint[2];
+        bool isLimitKnown = (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS())
+            && GetLimit(OperatingSystem.IsLinux() ? LinuxResourceId : MacResourceId, softAndHardLimits) == 0;
+        return isLimitKnown ? (int)Math.Min(softAndHardLimits[0], int.MaxValue) : int.MaxValue;
     }
 
     [LibraryImport("libc", EntryPoint = "getrlimit")]

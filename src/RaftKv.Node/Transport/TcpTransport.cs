@@ -18,15 +18,15 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
 
     private readonly TcpTransportOptions _options;
     private readonly ITransportReceiver _receiver;
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _stopCancellation = new();
 
     // A copy of the token, which stays usable after its source is disposed of.
     private readonly CancellationToken _stoppingToken;
     private readonly SnapshotServer _snapshotServer;
-    private readonly SnapshotFetchManager _fetches;
+    private readonly SnapshotFetchManager _snapshotFetchManager;
     private readonly ConnectionAcceptor _acceptor;
     private readonly PeerConnector _connector;
-    private readonly SendQueueMemoryLimiter _queueBudget;
+    private readonly SendQueueMemoryLimiter _sendQueueLimiter;
     private readonly WorkerPool _threads;
 
     // Held only to replace the senders. Readers use the current list without locking.
@@ -48,31 +48,31 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfLessThan(options.SilenceTimeout, 2 * ConnectionStream.PollTimeout);
         _options = options;
         _receiver = receiver;
-        _stoppingToken = _stopping.Token;
+        _stoppingToken = _stopCancellation.Token;
         _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.Self} net", int.MaxValue)
         {
             IdleThreadsMax = IdleThreadsMax,
             OnError = options.OnUnhandledError,
         };
-        _queueBudget = new SendQueueMemoryLimiter(options.QueueBytesMax);
+        _sendQueueLimiter = new SendQueueMemoryLimiter(options.QueueBytesMax);
         _snapshotServer = new SnapshotServer(options);
         _connector = new PeerConnector(options, () => _ownAddress);
-        _fetches = new SnapshotFetchManager(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);
-        DuplicateMemberDetector duplicateCheck = new(
+        _snapshotFetchManager = new SnapshotFetchManager(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);
+        DuplicateMemberDetector duplicateDetector = new(
             options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerProcessInstanceId) : null);
-        Probes = new DiscoveryProbeProtocol(options, _connector);
-        InboundConnectionRouter server = new(options, receiver, _snapshotServer, Probes, peer => _senders.GetValueOrDefault(peer));
-        _acceptor = new ConnectionAcceptor(options, _threads, receiver, server, duplicateCheck, IsPeer);
+        ProbeProtocol = new DiscoveryProbeProtocol(options, _connector);
+        InboundConnectionRouter inboundRouter = new(options, receiver, _snapshotServer, ProbeProtocol, peer => _senders.GetValueOrDefault(peer));
+        _acceptor = new ConnectionAcceptor(options, _threads, receiver, inboundRouter, duplicateDetector, IsPeer);
         UpdatePeers(options.Peers);
         if (options.IdentityTracker is { } identityTracker)
             identityTracker.OnIdentityChanged = ResendIdentity;
     }
 
     /// <summary>The size of the messages that are queued for all peers, in bytes.</summary>
-    public long QueuedBytes => _queueBudget.UsedBytes;
+    public long QueuedBytes => _sendQueueLimiter.UsedBytes;
 
     /// <summary>Sends and serves discovery probes.</summary>
-    internal DiscoveryProbeProtocol Probes { get; }
+    internal DiscoveryProbeProtocol ProbeProtocol { get; }
 
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     internal string DescribeUnreachablePeers() => string.Join(' ', _senders.Where(pair => pair.Value.UnreachableReason is not null)
@@ -115,7 +115,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     public void Announce(GroupId group, LogIndex applied)
     {
         foreach (PeerSender sender in _senders.Values)
-            sender.Announce(group, applied);
+            sender.AnnounceAppliedIndex(group, applied);
     }
 
     /// <inheritdoc/>
@@ -153,7 +153,8 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => _peerFormats;
 
     /// <inheritdoc/>
-    public bool HasPeerWithoutLeaseReads => _options.LeaseReads && _senders.Values.Any(static sender => sender.Inbound.LacksLeaseReads);
+    public bool HasPeerWithoutLeaseReads =>
+        _options.UsesLeaseReads && _senders.Values.Any(static sender => sender.InboundConnections.LacksLeaseReads);
 
     /// <inheritdoc/>
     public void Flush()
@@ -170,8 +171,8 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         {
             if (_disposed)
                 return;
-            SortedList<NodeId, PeerSender> current = _senders;
-            SortedList<NodeId, PeerSender> next = [];
+            SortedList<NodeId, PeerSender> currentSenders = _senders;
+            SortedList<NodeId, PeerSender> newSenders = [];
             foreach ((NodeId peer, EndPoint address) in peers)
             {
                 if (peer == _options.Self)
@@ -179,13 +180,13 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     _ownAddress = MemberEndPoint.Format(address);
                     continue;
                 }
-                bool isUnchanged = current.TryGetValue(peer, out PeerSender? sender) && sender.Address.Equals(address);
-                next.Add(peer, isUnchanged ? sender! : MakeSender(peer, address, sender?.Inbound ?? new InboundConnectionTracker()));
+                bool isUnchanged = currentSenders.TryGetValue(peer, out PeerSender? sender) && sender.Address.Equals(address);
+                newSenders.Add(peer, isUnchanged ? sender! : MakeSender(peer, address, sender?.InboundConnections ?? new InboundConnectionTracker()));
             }
-            _senders = next;
-            _queueBudget.SetPeerCount(next.Count);
+            _senders = newSenders;
+            _sendQueueLimiter.SetPeerCount(newSenders.Count);
             RefreshPeerFormats();
-            foreach (PeerSender sender in current.Values.Except(next.Values))
+            foreach (PeerSender sender in currentSenders.Values.Except(newSenders.Values))
                 sender.Dispose();
             StartSenders();
         }
@@ -196,11 +197,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink)
     {
         ArgumentNullException.ThrowIfNull(sink);
-        _fetches.Start(group, order, sink);
+        _snapshotFetchManager.Start(group, order, sink);
     }
 
     /// <inheritdoc/>
-    public void StopFetching(GroupId group) => _fetches.Stop(group);
+    public void StopFetching(GroupId group) => _snapshotFetchManager.Stop(group);
 
     /// <summary>Keeps connections open to these peers only. Others are connected while there is something to send to them.</summary>
     internal void SetPermanentPeers(IReadOnlyCollection<NodeId> peers)
@@ -217,13 +218,13 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     internal Task<MembershipCallResult> RequestMembershipAsync(
         NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
-        TaskCompletionSource<MembershipCallResult> reply = new();
+        TaskCompletionSource<MembershipCallResult> replyCompletion = new();
         _threads.Add(() =>
         {
-            using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(_stoppingToken, token);
-            reply.SetResult(new MembershipClient(_connector).Send(member, address, request, linked.Token));
+            using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(_stoppingToken, token);
+            replyCompletion.SetResult(new MembershipClient(_connector).Send(member, address, request, linkedCancellation.Token));
         });
-        return reply.Task;
+        return replyCompletion.Task;
     }
 
     /// <summary>Closes every connection and the listening socket, and ends every fetch. Queued messages are dropped.</summary>
@@ -236,16 +237,16 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             _disposed = true;
         }
         // Closing the sockets wakes the threads that are blocked on them.
-        _stopping.Cancel();
+        _stopCancellation.Cancel();
         foreach (Socket listener in _options.Listeners)
             listener.Dispose();
-        _fetches.Dispose();
+        _snapshotFetchManager.Dispose();
         foreach (PeerSender sender in _senders.Values)
             sender.Dispose();
         await _threads.StopAsync().InPlace();
         _snapshotServer.Dispose();
         _options.ConnectionLog.Dispose();
-        _stopping.Dispose();
+        _stopCancellation.Dispose();
     }
 
     private bool IsPeer(NodeId node) => _senders.ContainsKey(node);
@@ -269,7 +270,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     NodeLog.CertificatesKept(_options.Logger, e.Message);
                 failure = e.Message;
             }
-            InterruptibleDelay.Wait(CertificateMonitor.Interval, _options.Clock, _stoppingToken);
+            InterruptibleDelay.Wait(CertificateMonitor.CheckInterval, _options.Clock, _stoppingToken);
         }
     }
 
@@ -289,11 +290,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     }
 
     private PeerSender MakeSender(NodeId peer, EndPoint address, InboundConnectionTracker inbound) =>
-        new(_options, peer, address, _connector, _queueBudget, _receiver, _threads)
+        new(_options, peer, address, _connector, _sendQueueLimiter, _receiver, _threads)
         {
-            Inbound = inbound,
-            FormatsChanged = RefreshPeerFormats,
-            Reconnected = () => _acceptor.CloseIdle(peer),
+            InboundConnections = inbound,
+            OnFormatsChanged = RefreshPeerFormats,
+            OnReconnected = () => _acceptor.CloseIdleConnections(peer),
         };
 
     private void RefreshPeerFormats()
@@ -303,8 +304,8 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             Dictionary<NodeId, LogFormatRange> formats = [];
             foreach ((NodeId peer, PeerSender sender) in _senders)
             {
-                if (sender.Formats is { } supported)
-                    formats.Add(peer, supported);
+                if (sender.PeerFormats is { } supportedFormats)
+                    formats.Add(peer, supportedFormats);
             }
             _peerFormats = formats;
         }

@@ -33,10 +33,10 @@ public sealed class TcpTransportOptions
 
     /// <summary>The optional protocol features that this member offers.</summary>
     /// <value>Default: all that the build supports.</value>
-    internal byte Features { get; init; } = WireFormat.SupportedFeatures;
+    internal byte FeatureFlags { get; init; } = WireFormat.SupportedFeatures;
 
     /// <summary>Whether this member serves reads under a leader lease. The setting is sent to its peers.</summary>
-    internal bool LeaseReads { get; init; }
+    internal bool UsesLeaseReads { get; init; }
 
     /// <summary>The certificates for mutual TLS on all connections between members.</summary>
     /// <value>Default null: no TLS. All members must agree on it.</value>
@@ -65,7 +65,7 @@ public sealed class TcpTransportOptions
     internal int Port => (Listener?.LocalEndPoint as IPEndPoint)?.Port ?? 0;
 
     /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
-    internal Func<EndPoint, IEnumerable<EndPoint>>? AlternativeAddresses { get; init; }
+    internal Func<EndPoint, IEnumerable<EndPoint>>? GetAlternativeAddresses { get; init; }
 
     /// <summary>How long an on-demand connection stays open without a message.</summary>
     internal TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(5);

@@ -22,10 +22,10 @@ internal static class AdditionalListenSockets
             throw PeerListenSocketFactory.CreateListenError(options.AlsoListen[additionalSockets.Count], e);
         }
         // A socket that the application provided is used as it is, without a second address family.
-        Socket[] opened = primarySocket is null || primarySocket == options.ListenSocket
+        Socket[] openedSockets = primarySocket is null || primarySocket == options.ListenSocket
             ? [.. additionalSockets]
             : [primarySocket, .. additionalSockets];
-        foreach (IPEndPoint endPoint in opened.Select(WildcardOfOtherAddressFamily).OfType<IPEndPoint>())
+        foreach (IPEndPoint endPoint in openedSockets.Select(WildcardOfOtherAddressFamily).OfType<IPEndPoint>())
         {
             try
             {

@@ -18,8 +18,8 @@ internal sealed class DriverFactory(
     /// <summary>The incarnation of the last driver created.</summary>
     public long Incarnation { get; private set; }
 
-    /// <inheritdoc cref="NodeDriverOptions.ErasedThrough"/>
-    public required Func<LogIndex> ErasedThrough { get; init; }
+    /// <inheritdoc cref="NodeDriverOptions.GetErasedThroughIndex"/>
+    public required Func<LogIndex> GetErasedThroughIndex { get; init; }
 
     /// <inheritdoc cref="NodeDriverOptions.CreateMemberRemovalCommand"/>
     public Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }
@@ -29,14 +29,14 @@ internal sealed class DriverFactory(
     {
         GroupDamage damage = store.Repair.Examine(options.NodeId, machine.DurablePosition);
         bool isIntact = damage.IsNone && !store.Replacement.IsDistrusted;
-        RaftRestore restored = isIntact
+        RaftRestore restoredState = isIntact
             ? store.Restore(options.NodeId, machine.InitialPosition)
             : store.Repair.RestoreMeanwhile(machine.InitialPosition);
         // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
-        long session = host.Scheduler.NextRandom();
-        machine.Applier.Begin(session, restored);
+        long sessionId = host.Scheduler.NextRandom();
+        machine.Applier.Begin(sessionId, restoredState);
         long incarnation = Incarnation = store.Incarnation(host.Incarnation);
-        RaftCore core = new(CreateCoreOptions(session, incarnation), restored, _random);
+        RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
         NodeDriverOptions driverOptions = new()
         {
             Self = options.NodeId,
@@ -51,17 +51,17 @@ internal sealed class DriverFactory(
             ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
             RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
             AdmittedAt = store.AdmittedAt(options.NodeId),
-            IsRemoved = options.AutomaticVoters == 0 && store.Repair.IsRemoved(options.NodeId, machine.InitialPosition),
-            Voters = options.AutomaticVoters,
-            CampaignsAtStartup = options.AutomaticVoters > 0 && options.ElectionDelayTicks == 0,
+            IsRemoved = options.AutomaticVoterCount == 0 && store.Repair.IsRemoved(options.NodeId, machine.InitialPosition),
+            Voters = options.AutomaticVoterCount,
+            CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
             Zone = options.Zone,
-            Ordinal = options.UsesDiscovery ? PodOrdinalParser.Parse(Environment.MachineName) : options.Ordinal,
+            PodOrdinal = options.UsesDiscovery ? PodOrdinalParser.Parse(Environment.MachineName) : options.PodOrdinal,
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
             MembersCommitted = configuration => host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation),
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
             IsAwaitingResponse = host.IdentityTracker.IsAwaitingResponse,
-            Session = session,
+            Session = sessionId,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
             StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
             MachineDurable = machine.DurablePosition,
@@ -70,25 +70,26 @@ internal sealed class DriverFactory(
             ReleaseEntriesMin = options.ReleaseEntriesMin,
             GetStateDamage = () => machine.Damage,
             IsApplyHalted = () => machine.IsHalted,
-            ErasedThrough = ErasedThrough,
+            GetErasedThroughIndex = GetErasedThroughIndex,
             CreateMemberRemovalCommand = CreateMemberRemovalCommand,
             IsLowOnSpace = () => host.Log.IsLowOnSpace || host.Compactor?.IsBlockedBy(id) == true,
-            LogBytesKeptWhenLow = options.LogSegmentBytes / 2,
-            IsShortOfSpace = () => !host.Log.HasRoom || machine.DiskSpace is { IsLow: true },
+            LogBytesKeptWhenLowOnSpace = options.LogSegmentBytes / 2,
+            IsShortOfSpace = () => !host.Log.HasRoom || machine.DiskSpaceGuard is { IsLowOnSpace: true },
         };
         IsAdmitted = driverOptions.AdmittedAt is not null || !isIntact;
-        INodeObserver observer = options.Probe?.Intercept(publisher, core, driverOptions) ?? publisher;
+        INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
         return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, observer);
     }
 
     // At least two election timeouts, because a shorter outage may be only a process pause.
-    private long ToUnreachableTimeoutTicks(TimeSpan time) => Math.Max((long)Math.Ceiling(time / options.TickInterval), 2L * options.ElectionTicks);
+    private long ToUnreachableTimeoutTicks(TimeSpan timeout) =>
+        Math.Max((long)Math.Ceiling(timeout / options.TickInterval), 2L * options.ElectionTicks);
 
-    private RaftOptions CreateCoreOptions(long session, long incarnation) => new()
+    private RaftOptions CreateCoreOptions(long sessionId, long incarnation) => new()
     {
         Self = options.NodeId,
         Group = id,
-        Session = session,
+        Session = sessionId,
         Incarnation = incarnation,
         GroupIdentity = host.Scheduler.NextRandom() | 1,
         ElectionTicks = options.ElectionTicks,
@@ -102,6 +103,6 @@ internal sealed class DriverFactory(
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
-        InflightBytesMax = Math.Min(InflightBytesMax, host.Memory.Entries.SingleGroupUnwrittenBytesMax),
+        InflightBytesMax = Math.Min(InflightBytesMax, host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
     };
 }

@@ -14,19 +14,19 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 {
     private readonly Lock _lock = new();
     private readonly HostRuntime _host;
-    private readonly GroupLogSink _log;
-    private readonly StateMachineRunner _machine;
+    private readonly GroupLogSink _logSink;
+    private readonly StateMachineRunner _machineRunner;
     private readonly GroupRunner _runner;
     private readonly IRevisionedMachine? _revisionedMachine;
     private readonly DriverFactory _driverFactory;
     private readonly LogEraser _eraser;
-    private readonly INodeTestHooks? _probe;
+    private readonly INodeTestHooks? _testHooks;
     private readonly bool _ownsHost;
     private readonly JoinWorker? _joinWorker;
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _stopCancellation = new();
     private Task? _joinTask;
     private Task? _disposeTask;
-    private Task? _writesDone;
+    private Task? _writesDoneTask;
 
     /// <summary>Assembles a group without starting it.</summary>
     /// <param name="id">The group's ID.</param>
@@ -40,33 +40,37 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     {
         Id = id;
         _host = host;
-        (_ownsHost, _probe) = (ownsHost, options.Probe);
+        (_ownsHost, _testHooks) = (ownsHost, options.TestHooks);
         Publisher = new StatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
-        ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.Memory.Requests);
-        ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.Memory.Requests);
+        ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
+        ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.MemoryBudget.RequestQuota);
         EntryStore store = new(host.Log, id, InitialConfigurationFactory.Create(members, options));
-        PersistedMembership? persisted = store.LoggedMembers;
-        IsConfiguredInitialMember = persisted is { AreInitialMembers: true } && persisted.Current.IsMember(options.NodeId)
+        PersistedMembership? persistedMembership = store.MembershipInLog;
+        IsConfiguredInitialMember = persistedMembership is { AreInitialMembers: true } && persistedMembership.Current.IsMember(options.NodeId)
             && !host.HasBootstrapProposalFile;
-        ValidateConfiguredMembers(store, persisted, members, options);
+        ValidateConfiguredMembers(store, persistedMembership, members, options);
         IStateMachine machine = openMachine(store);
         _revisionedMachine = machine as IRevisionedMachine;
-        Envelopes = machine.KeepsCommands ? null : host.Envelopes;
+        EnvelopePool = machine.KeepsCommands ? null : host.EnvelopePool;
         CommitLatencyTracker timer = new(host.Metrics);
-        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadLimiter, timer, Publisher, host.Scheduler, Post) { Probe = _probe };
-        _machine = new StateMachineRunner(machine, options, host.Services, _log, Publisher, timer, Post);
-        LeaderLeaseClock? lease = options.LeaseReads ? new LeaderLeaseClock(host.Time, options.TickInterval) : null;
-        _eraser = new(host, id, _log, store, _machine, ownsHost);
+        _logSink = new GroupLogSink(host.DiskWorker, store, host.Transport, host.ReadLimiter, timer, Publisher, host.Scheduler, Post)
+        {
+            TestHooks = _testHooks,
+        };
+        _machineRunner = new StateMachineRunner(machine, options, host.Services, _logSink, Publisher, timer, Post);
+        LeaderLeaseClock? lease = options.LeaseReads ? new LeaderLeaseClock(host.Clock, options.TickInterval) : null;
+        _eraser = new(host, id, _logSink, store, _machineRunner, ownsHost);
         IStoreStateMachine? storeMachine = machine as IStoreStateMachine;
         storeMachine?.AttachLogEraser(_eraser);
-        _driverFactory = new DriverFactory(id, options, host, store, _machine, _log, Publisher)
+        _driverFactory = new DriverFactory(id, options, host, store, _machineRunner, _logSink, Publisher)
         {
-            ErasedThrough = () => _eraser.ReleaseThrough,
+            GetErasedThroughIndex = () => _eraser.ReleaseThroughIndex,
             CreateMemberRemovalCommand = storeMachine is null ? null : storeMachine.CreateMemberRemovalCommand,
         };
         _runner = new GroupRunner(
-            _driverFactory.CreateDriver, _machine.BeginApply, Publisher, ProposalLimiter, lease, host.Memory.Entries, options.Probe);
-        _runner.Publish();
+            _driverFactory.CreateDriver, _machineRunner.BeginApply, Publisher, ProposalLimiter, lease, host.MemoryBudget.EntryLimiter,
+            options.TestHooks);
+        _runner.PublishStatus();
         if (options.JoinThrough is not null && !_driverFactory.IsAdmitted)
             _joinWorker = new JoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
     }
@@ -87,7 +91,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public long? Revision => _revisionedMachine?.Revision;
 
-    public int ApplyQueueLength => _machine.ApplyQueueLength;
+    public int ApplyQueueLength => _machineRunner.ApplyQueueLength;
 
     public bool IsErasing => _eraser.IsErasing;
 
@@ -95,13 +99,13 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     /// Whether all of the group's log writes have finished. A group that stopped while the disk was full may still have votes and acknowledgements
     /// queued behind a write.
     /// </summary>
-    public bool AreWritesDone => _writesDone is { IsCompleted: true };
+    public bool AreWritesDone => _writesDoneTask is { IsCompleted: true };
 
     /// <inheritdoc cref="RaftNode.Recovered"/>
-    public Task Recovered => _runner.Recovered;
+    public Task WhenRecovered => _runner.WhenRecovered;
 
     /// <summary>The pool for command buffers, or null if the state machine retains commands.</summary>
-    public EnvelopePool? Envelopes { get; }
+    public EnvelopePool? EnvelopePool { get; }
 
     public Action<NodeId, ReadOnlyMemory<byte>>? DatagramReceived { get; set; }
 
@@ -109,7 +113,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public AdaptiveRequestLimiter ReadLimiter { get; }
 
-    public bool IsShortOfSpace => _machine.DiskSpace is { } diskSpace && (diskSpace.IsLow || !_host.Log.HasRoom);
+    public bool IsShortOfSpace => _machineRunner.DiskSpaceGuard is { } diskSpace && (diskSpace.IsLowOnSpace || !_host.Log.HasRoom);
 
     /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>.</exception>
@@ -124,10 +128,10 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _host.Loop.AddGroup(Id, _runner);
         _ = _host.WorkThreads.RunAsync(CloseWhenStoppedAsync);
         if (_joinWorker is not null)
-            _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopping.Token));
+            _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopCancellation.Token));
         _host.Discovery?.Start(new DiscoveryContext(
             this, (TcpTransport)_host.Transport, () => _driverFactory.Incarnation, () => _host.IdentityTracker.HasIdentity(Id), Post,
-            _stopping.Token));
+            _stopCancellation.Token));
 
         // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
         Post(TickInput.Instance);
@@ -137,38 +141,38 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public void Post(NodeInput input)
     {
-        _probe?.BeforePost(input);
+        _testHooks?.BeforePost(input);
         _host.Loop.Post(_runner, input);
     }
 
     public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_runner, request, isOnlyRequest);
 
     /// <summary>Whether to reject a command because it needs disk space and little is left.</summary>
-    public bool LacksSpaceFor(ReadOnlyMemory<byte> command) => IsShortOfSpace && !_machine.DiskSpace!.FreesSpace(command);
+    public bool LacksSpaceFor(ReadOnlyMemory<byte> command) => IsShortOfSpace && !_machineRunner.DiskSpaceGuard!.FreesSpace(command);
 
-    public void ReclaimDiskSpace() => _machine.ReclaimDiskSpace();
+    public void ReclaimDiskSpace() => _machineRunner.ReclaimDiskSpace();
 
-    public bool TryRequestCheckpoint() => _machine.TryRequestCheckpoint();
+    public bool TryRequestCheckpoint() => _machineRunner.TryRequestCheckpoint();
 
     public Task ChangeMembershipAsync(MembershipChange change) =>
         MembershipTask.RunAsync(change, Status.Raft, request => Post(request, isOnlyRequest: true));
 
-    public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) => _machine.OpenSnapshotAsync(atLeast);
+    public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition) => _machineRunner.OpenSnapshotAsync(minimumPosition);
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     public Task DrainAsync(long graceTicks)
     {
-        if (!_runner.HandedOver.IsCompleted)
+        if (!_runner.WhenHandedOver.IsCompleted)
             Post(new DrainStartedInput(graceTicks));
-        return _runner.HandedOver;
+        return _runner.WhenHandedOver;
     }
 
     /// <summary>Completes on a worker thread, because the continuation reads the store.</summary>
-    public Task WaitUntilMayCloseAsync() => _runner.Stopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
+    public Task WaitUntilMayCloseAsync() => _runner.WhenStopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
     {
-        DrainCompletedInput drained = new();
-        Post(drained);
-        await Task.WhenAny(drained.WhenSafeToClose, _runner.Stopped).ConfigureAwait(true);
+        DrainCompletedInput drainCompleted = new();
+        Post(drainCompleted);
+        await Task.WhenAny(drainCompleted.WhenSafeToClose, _runner.WhenStopped).ConfigureAwait(true);
     });
 
     public void EndGracePeriod() => Post(new ShutdownTimeoutInput());
@@ -196,19 +200,20 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             await closeMachine().InPlace();
     }
 
-    private void ValidateConfiguredMembers(EntryStore store, PersistedMembership? persisted, NodeId[] configured, RaftNodeOptions options)
+    private void ValidateConfiguredMembers(
+        EntryStore store, PersistedMembership? persistedMembership, NodeId[] configuredMembers, RaftNodeOptions options)
     {
         InitialMembersValidator.ThrowIfMismatched(
-            persisted, configured, options, store.Incarnation(_host.Incarnation),
+            persistedMembership, configuredMembers, options, store.Incarnation(_host.Incarnation),
             unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));
-        foreach (Configuration known in persisted?.Configurations ?? [])
-            _host.IdentityTracker.OnConfigurationChanged(Id, known);
+        foreach (Configuration persistedConfiguration in persistedMembership?.Configurations ?? [])
+            _host.IdentityTracker.OnConfigurationChanged(Id, persistedConfiguration);
     }
 
     // A faulted group releases its resources automatically.
     private async Task CloseWhenStoppedAsync()
     {
-        await _runner.Stopped.ConfigureAwait(true);
+        await _runner.WhenStopped.ConfigureAwait(true);
         await DisposeAsync().ConfigureAwait(true);
     }
 
@@ -216,18 +221,18 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     {
         _host.Discovery?.BeginStop();
         Post(StopInput.Instance);
-        _stopping.Cancel();
+        _stopCancellation.Cancel();
         await (_joinTask ?? Task.CompletedTask).ConfigureAwait(true);
-        await _runner.Stopped.ConfigureAwait(true);
+        await _runner.WhenStopped.ConfigureAwait(true);
         _host.Discovery?.Stop();
         _host.Loop.RemoveGroup(Id, _runner);
         _host.RemoveGroup(this);
         _host.Peers.RemoveGroup(Id);
         _host.IdentityTracker.RemoveGroup(Id);
-        await _host.Disk.DrainAsync(_log, out _writesDone).ConfigureAwait(true);
+        await _host.DiskWorker.DrainAsync(_logSink, out _writesDoneTask).ConfigureAwait(true);
         try
         {
-            await _machine.StopAsync().ConfigureAwait(true);
+            await _machineRunner.StopAsync().ConfigureAwait(true);
         }
         finally
         {

@@ -27,11 +27,11 @@ internal sealed class HostRuntime : IHostMetricsSource
     private readonly Executor _loopThread;
     private readonly Executor _diskThread;
     private readonly TimeSpan _tickInterval;
-    private readonly TimeProvider _time;
-    private readonly TaskCompletionSource<RaftKvException> _faulted = new();
+    private readonly TimeProvider _clock;
+    private readonly TaskCompletionSource<RaftKvException> _faultCompletion = new();
     private volatile RaftKvException? _fault;
     private readonly ConcurrentDictionary<GroupId, IHostedGroup> _groups = new();
-    private readonly ClusterConflictReporter _conflicts;
+    private readonly ClusterConflictReporter _conflictReporter;
     private ITimer? _tickTimer;
 
     // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
@@ -44,41 +44,41 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         (Options, Incarnation, Scheduler) = (options, incarnation, Scheduler.Of(options.TimeProvider));
         (_self, _directory) = (options.NodeId, directory);
-        _time = new ExceptionCatchingTimeProvider(ThreadTimeProvider.ReplaceIfSystem(options.TimeProvider), Fail);
+        _clock = new ExceptionCatchingTimeProvider(ThreadTimeProvider.ReplaceIfSystem(options.TimeProvider), Fail);
         _tickInterval = options.TickInterval;
         ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance;
         Log = log;
-        Memory = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
-        Executor Create(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", Fail);
-        _loopThread = Create(ExecutorKind.Loop);
-        Loop = new NodeLoop(_loopThread, Scheduler, Memory.ReceivedMessages, Memory.Entries);
+        MemoryBudget = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
+        Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", Fail);
+        _loopThread = CreateExecutor(ExecutorKind.Loop);
+        Loop = new NodeLoop(_loopThread, Scheduler, MemoryBudget.ReceivedMessageQuota, MemoryBudget.EntryLimiter);
         Services = new HostServices(
             options.NodeId,
-            Create(ExecutorKind.Apply),
-            Create(ExecutorKind.Checkpoint),
-            Create(ExecutorKind.Work),
-            _time,
+            CreateExecutor(ExecutorKind.Apply),
+            CreateExecutor(ExecutorKind.Checkpoint),
+            CreateExecutor(ExecutorKind.Work),
+            _clock,
             new NodeMetrics(options),
             logger);
-        ReadLimiter = new LogReadLimiter(Memory.LogReads, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
+        ReadLimiter = new LogReadLimiter(MemoryBudget.LogReadQuota, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
-        _conflicts = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _time, () => SummarizeLocalData(createdAt));
-        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflicts);
-        Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflicts) : null;
+        _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => SummarizeLocalData(createdAt));
+        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter);
+        Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
         Transport = OpenTransport(options, listener, additionalListeners);
-        ReadThreads = Create(ExecutorKind.Read);
-        _diskThread = Create(ExecutorKind.Log);
-        CatchUpThrottle throttle = new(options.CatchUpBytesPerSecond, _time);
-        SlowFlushLogger slowFlushes = new(Logger, options.NodeId, _time);
-        Disk = new DiskWorker(
-            _diskThread, log, Transport, Metrics, slowFlushes, throttle, _time, fullReason => ReportDiskSpaceChange(options.NodeId, fullReason),
+        ReadThreads = CreateExecutor(ExecutorKind.Read);
+        _diskThread = CreateExecutor(ExecutorKind.Log);
+        CatchUpThrottle throttle = new(options.CatchUpBytesPerSecond, _clock);
+        SlowFlushLogger slowFlushLogger = new(Logger, options.NodeId, _clock);
+        DiskWorker = new DiskWorker(
+            _diskThread, log, Transport, Metrics, slowFlushLogger, throttle, _clock, fullReason => ReportDiskSpaceChange(options.NodeId, fullReason),
             Fail);
         Metrics.RegisterGauges(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(
-            endPoint => PeerListenSocketFactory.AllowsUnauthenticated(endPoint, options)) is { } open)
-            NodeLog.OpenToAnybody(Logger, options.NodeId, open);
+            endPoint => PeerListenSocketFactory.AllowsUnauthenticated(endPoint, options)) is { } unauthenticatedEndPoint)
+            NodeLog.OpenToAnybody(Logger, options.NodeId, unauthenticatedEndPoint);
         PlaceholderSecretDetector.WarnIfPlaceholder(Logger, options);
         if (log.Recovery.TornTail is { } tornTail)
             NodeLog.LogCut(Logger, options.NodeId, tornTail.File, tornTail.Offset, tornTail.Bytes);
@@ -105,7 +105,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     public WriteAheadLog Log { get; }
 
     /// <summary>The data directory.</summary>
-    public IStorageDirectory Root => _directory.Root;
+    public IStorageDirectory RootDirectory => _directory.Root;
 
     /// <summary>This process's incarnation (<see cref="RaftOptions.Incarnation"/>).</summary>
     public long Incarnation { get; }
@@ -116,11 +116,11 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     public ClusterIdentityTracker IdentityTracker { get; }
 
-    public MemoryBudget Memory { get; }
+    public MemoryBudget MemoryBudget { get; }
 
     public NodeLoop Loop { get; }
 
-    public DiskWorker Disk { get; }
+    public DiskWorker DiskWorker { get; }
 
     /// <summary>Null unless several groups share the log.</summary>
     public LogCompactor? Compactor { get; private set; }
@@ -131,23 +131,23 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>Runs reads of a state machine that follow a read barrier.</summary>
     public Executor ReadThreads { get; }
 
-    public EnvelopePool Envelopes { get; init; } = new();
+    public EnvelopePool EnvelopePool { get; init; } = new();
 
     public Scheduler Scheduler { get; }
 
-    public TimeProvider Time => _time;
+    public TimeProvider Clock => _clock;
 
     public LogReadLimiter ReadLimiter { get; }
 
     /// <summary>Returns the approximate usage of each part of the memory budget. The limits add up to the budget, apart from rounding.</summary>
     public IReadOnlyList<MemoryQuotaUsage> GetMemoryUsage() =>
     [
-        new("requests", Memory.Requests.BytesMax, Memory.Requests.UsedBytes),
-        new("peers", Memory.SendQueuesBytesMax, (Transport as TcpTransport)?.QueuedBytes ?? 0),
-        new("received", Memory.ReceivedMessages.BytesMax, Memory.ReceivedMessages.UsedBytes),
-        new("unwritten", Memory.Entries.UnwrittenBytesMax, Memory.Entries.UnwrittenBytes),
-        new("entries", Memory.Entries.CachedBytesMax, Memory.Entries.CachedBytes),
-        new("reads", Memory.LogReads.BytesMax, Memory.LogReads.UsedBytes),
+        new("requests", MemoryBudget.RequestQuota.BytesMax, MemoryBudget.RequestQuota.UsedBytes),
+        new("peers", MemoryBudget.SendQueuesBytesMax, (Transport as TcpTransport)?.QueuedBytes ?? 0),
+        new("received", MemoryBudget.ReceivedMessageQuota.BytesMax, MemoryBudget.ReceivedMessageQuota.UsedBytes),
+        new("unwritten", MemoryBudget.EntryLimiter.UnwrittenBytesMax, MemoryBudget.EntryLimiter.UnwrittenBytes),
+        new("entries", MemoryBudget.EntryLimiter.CachedBytesMax, MemoryBudget.EntryLimiter.CachedBytes),
+        new("reads", MemoryBudget.LogReadQuota.BytesMax, MemoryBudget.LogReadQuota.UsedBytes),
     ];
 
     public IPEndPoint? ListenEndPoint { get; }
@@ -159,12 +159,12 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     int IHostMetricsSource.InputQueueLength => Loop.QueueLength;
 
-    int IHostMetricsSource.WriteQueueLength => Disk.QueueLength;
+    int IHostMetricsSource.WriteQueueLength => DiskWorker.QueueLength;
 
-    bool IHostMetricsSource.IsLogFull => Disk.IsDiskFull;
+    bool IHostMetricsSource.IsLogFull => DiskWorker.IsDiskFull;
 
     /// <summary>Completes when the log can no longer be written.</summary>
-    public Task<RaftKvException> Faulted => _faulted.Task;
+    public Task<RaftKvException> WhenFaulted => _faultCompletion.Task;
 
     /// <summary>Why the host has failed, or null. It is set before the groups are notified, so a group that starts meanwhile finds it.</summary>
     public RaftKvException? Fault => _fault;
@@ -175,16 +175,16 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>Opens all resources without starting anything.</summary>
     public static HostRuntime Open(RaftNodeOptions options)
     {
-        Stack<IDisposable> opened = [];
+        Stack<IDisposable> openedResources = [];
         try
         {
             DataDirectory directory = DataDirectory.Open(options);
-            opened.Push(directory);
+            openedResources.Push(directory);
             Socket? listener = PeerListenSocketFactory.Open(options);
             if (listener is not null)
-                opened.Push(listener);
+                openedResources.Push(listener);
             List<Socket> additionalListeners = AdditionalListenSockets.Open(listener, options);
-            additionalListeners.ForEach(opened.Push);
+            additionalListeners.ForEach(openedResources.Push);
             NodeIdentity identity = directory.GetOrCreateIdentity(options);
             options = options.WithNodeId(identity.NodeId);
             WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
@@ -194,23 +194,23 @@ internal sealed class HostRuntime : IHostMetricsSource
             directory.RelocateLog(identity, logOptions);
             long openId = Scheduler.Of(options.TimeProvider).NextRandom();
             OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, openId);
-            opened.Push(log.Log);
+            openedResources.Push(log.Log);
             HostRuntime runtime = new(options, directory, identity.IncarnationWithLog(log.Log.Identity), log.Log, listener, additionalListeners);
-            if (log.Unreadable is { } unreadable)
-                NodeLog.LogSetAside(runtime.Logger, options.NodeId, unreadable.Message);
+            if (log.Unreadable is { } corruptionError)
+                NodeLog.LogSetAside(runtime.Logger, options.NodeId, corruptionError.Message);
             return runtime;
         }
         catch
         {
-            foreach (IDisposable part in opened)
-                part.Dispose();
+            foreach (IDisposable resource in openedResources)
+                resource.Dispose();
             throw;
         }
     }
 
     /// <summary>Returns a function that opens a group's state machine in the group's directory.</summary>
-    public Func<EntryStore, IStateMachine> MachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> open) => store =>
-        MachineFiles.Open(store, _self, () => _directory.OpenStore(group), open,
+    public Func<EntryStore, IStateMachine> MachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> openMachine) => store =>
+        MachineFiles.Open(store, _self, () => _directory.OpenStore(group), openMachine,
             damage => NodeLog.StateSetAside(Logger, _self, group, damage.Message));
 
     /// <summary>
@@ -224,25 +224,25 @@ internal sealed class HostRuntime : IHostMetricsSource
     }
 
     /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>
-    public void EnableSharedLogCompaction() => Compactor = new LogCompactor(Log, Disk, Options.LogSegmentBytes, Services, FindGroup);
+    public void EnableSharedLogCompaction() => Compactor = new LogCompactor(Log, DiskWorker, Options.LogSegmentBytes, Services, FindGroup);
 
     public void Start()
     {
         (Transport as TcpTransport)?.Start();
         if (Discovery is null)
             Peers.Attach(Transport);
-        Loop.Start(Transport, Disk);
-        _tickTimer = _time.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
+        Loop.Start(Transport, DiskWorker);
+        _tickTimer = _clock.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
     }
 
     /// <summary>Describes which members are unreachable and why. Empty if all are reachable.</summary>
     public string DescribeUnreachablePeers() => Discovery?.WaitReason is not { Length: > 0 } waitReason
         ? (Transport as TcpTransport)?.DescribeUnreachablePeers() ?? ""
-        : Conflict is { } conflict ? $"{waitReason} There is a conflict: {conflict}."
+        : ClusterConflictMessage is { } conflict ? $"{waitReason} There is a conflict: {conflict}."
         : waitReason;
 
     /// <inheritdoc cref="RaftNode.Conflict"/>
-    public string? Conflict => _conflicts.CurrentConflict;
+    public string? ClusterConflictMessage => _conflictReporter.CurrentConflict;
 
     /// <summary>Returns a group that runs on this host, or null.</summary>
     public IHostedGroup? FindGroup(GroupId group) => _groups.GetValueOrDefault(group);
@@ -261,13 +261,13 @@ internal sealed class HostRuntime : IHostMetricsSource
     public void AddGroup(IHostedGroup group)
     {
         _groups[group.Id] = group;
-        Memory.Entries.OnGroupAdded();
+        MemoryBudget.EntryLimiter.OnGroupAdded();
     }
 
     public void RemoveGroup(IHostedGroup group)
     {
         if (_groups.TryRemove(KeyValuePair.Create(group.Id, group)))
-            Memory.Entries.OnGroupRemoved();
+            MemoryBudget.EntryLimiter.OnGroupRemoved();
     }
 
     /// <summary>Closes everything except the directory, which stays locked. All groups must have stopped.</summary>
@@ -275,7 +275,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         if (_tickTimer is not null)
             await _tickTimer.DisposeAsync().ConfigureAwait(true);
-        await Disk.StopAsync().ConfigureAwait(true);
+        await DiskWorker.StopAsync().ConfigureAwait(true);
         await _diskThread.StopAsync().ConfigureAwait(true);
         await Services.ApplyThreads.StopAsync().ConfigureAwait(true);
         await Services.CheckpointThreads.StopAsync().ConfigureAwait(true);
@@ -297,8 +297,9 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     // Describes the first group, which is usually the only one.
     private MemberDataSummary? SummarizeLocalData(long createdAtUnixSeconds) =>
-        (FindGroup(default) ?? Groups.MinBy(group => group.Id)) is { Recovered.IsCompleted: true } first
-        ? new MemberDataSummary(createdAtUnixSeconds, first.Revision ?? first.Status.Applied.Value, IsRevision: first.Revision is not null)
+        (FindGroup(default) ?? Groups.MinBy(group => group.Id)) is { WhenRecovered.IsCompleted: true } firstGroup
+        ? new MemberDataSummary(
+            createdAtUnixSeconds, firstGroup.Revision ?? firstGroup.Status.Applied.Value, IsRevision: firstGroup.Revision is not null)
         : null;
 
     private void Tick()
@@ -319,13 +320,13 @@ internal sealed class HostRuntime : IHostMetricsSource
             _isLogLowOnSpace = !Log.HasRoom;
             Services.ReportSpaceShortage(_isLogLowOnSpace ? "the log has no space for its next segment" : null);
         }
-        if (!_isLogLowOnSpace || _spaceCheckedAt.Elapsed(_time) < SpaceCheckInterval)
+        if (!_isLogLowOnSpace || _spaceCheckedAt.Elapsed(_clock) < SpaceCheckInterval)
             return;
-        _spaceCheckedAt.Set(_time);
+        _spaceCheckedAt.Set(_clock);
         foreach (IHostedGroup group in Groups)
             group.ReclaimDiskSpace();
-        if (!Disk.IsDiskFull)
-            Disk.ReserveSpace();
+        if (!DiskWorker.IsDiskFull)
+            DiskWorker.ReserveSpace();
     }
 
     private void ReportDiskSpaceChange(NodeId node, string? fullReason)
@@ -342,16 +343,16 @@ internal sealed class HostRuntime : IHostMetricsSource
         RaftKvException reason = _fault = StopReasons.From(error);
         // Notify the groups first. Otherwise a caller that reacts by closing the host could stop them before they learn the reason.
         Loop.PostToAll(new FaultInput(reason));
-        _faulted.TrySetResult(reason);
+        _faultCompletion.TrySetResult(reason);
     }
 
     private ITransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
     {
-        Action<NodeId, EndPoint> nonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
-        TransportToLoopAdapter receiver = new(Loop, nonPeerConnected, Metrics, FindGroup) { Formats = options.Formats };
-        if (options.OpenTransport is { } open)
+        Action<NodeId, EndPoint> onNonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
+        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup) { Formats = options.Formats };
+        if (options.OpenTransport is { } openTransport)
         {
-            return open(new TransportSetup
+            return openTransport(new TransportSetup
             {
                 NodeId = options.NodeId,
                 ClusterId = options.ClusterId,
@@ -359,7 +360,7 @@ internal sealed class HostRuntime : IHostMetricsSource
                 Members = options.Members,
                 Receiver = receiver,
                 Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
-                Time = _time,
+                Time = _clock,
             });
         }
         return listener is null && options.Connections is null
@@ -374,7 +375,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             ClusterId = options.ClusterId,
             Peers = options.Members,
             Formats = options.Formats,
-            LeaseReads = options.LeaseReads,
+            UsesLeaseReads = options.LeaseReads,
             Listener = listener!,
             ConnectionProvider = options.Connections,
             Certificates = options.Certificates,
@@ -382,16 +383,16 @@ internal sealed class HostRuntime : IHostMetricsSource
             PreviousSharedSecret = options.PreviousSharedSecret,
             RequiresSelfSignedTls = (options.UsesDiscovery || options.Connections is not null) && options.SharedSecret is not null,
             AdditionalListeners = additionalListeners,
-            AlternativeAddresses = options.AlternativeAddresses,
+            GetAlternativeAddresses = options.AlternativeAddresses,
             Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
             MembershipHandler = new HostMembershipHandler(FindGroup),
             GetOperatorHandler = () => OperatorRequestHandler,
             IdentityTracker = IdentityTracker,
             DiscoveryHandler = Discovery,
             Address = Discovery?.Address ?? "",
-            QueueBytesMax = Memory.SendQueuesBytesMax,
+            QueueBytesMax = MemoryBudget.SendQueuesBytesMax,
             SilenceTimeout = options.IdleTimeout,
-            Time = _time,
+            Time = _clock,
             Logger = Logger,
             OnUnhandledError = Fail,
             Seed = (ulong)Scheduler.NextRandom(),

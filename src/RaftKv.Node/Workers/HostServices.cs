@@ -10,7 +10,7 @@ namespace RaftKv.Node.Workers;
 /// <param name="ApplyThreads">Apply batches of commands.</param>
 /// <param name="CheckpointThreads">Run checkpoints and digests in parallel with applying.</param>
 /// <param name="WorkThreads">Read the log, and run multi-step work such as sending snapshots and closing.</param>
-/// <param name="Time">The clock.</param>
+/// <param name="Clock">The clock.</param>
 /// <param name="Metrics">The node's metrics.</param>
 /// <param name="Logger">The node's logger.</param>
 internal sealed record HostServices(
@@ -18,11 +18,11 @@ internal sealed record HostServices(
     Executor ApplyThreads,
     Executor CheckpointThreads,
     Executor WorkThreads,
-    TimeProvider Time,
+    TimeProvider Clock,
     NodeMetrics Metrics,
     ILogger Logger)
 {
-    public Scheduler Scheduler { get; } = Scheduler.Of(Time);
+    public Scheduler Scheduler { get; } = Scheduler.Of(Clock);
 
     /// <summary>Logs a shortage of disk space with its reason, or the end of the shortage if the reason is null.</summary>
     public void ReportSpaceShortage(string? reason)

@@ -11,7 +11,7 @@ internal interface IHostedGroup : IGroupMetricsSource
     long? Revision { get; }
 
     /// <summary>Completes when the state machine has applied everything that was known to be committed at startup.</summary>
-    Task Recovered { get; }
+    Task WhenRecovered { get; }
 
     /// <summary>Publishes the group's status.</summary>
     StatusPublisher Publisher { get; }
@@ -33,6 +33,6 @@ internal interface IHostedGroup : IGroupMetricsSource
     Task ChangeMembershipAsync(MembershipChange change);
 
     /// <summary>Opens a snapshot for another member. Returns null if no suitable one is available.</summary>
-    /// <param name="atLeast">The position that the snapshot must include.</param>
-    Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast);
+    /// <param name="minimumPosition">The position that the snapshot must include.</param>
+    Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition);
 }

@@ -13,15 +13,15 @@ internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink si
 {
     private readonly string _markerFilePrefix = $"erased-{group}-";
     private long _currentErasureId;
-    private LogIndex _lastToErase;
-    private long _releaseThrough;
+    private LogIndex _lastIndexToErase;
+    private long _releaseThroughIndex;
 
     /// <summary>The entry up to which the log is released, even if other members still need it.</summary>
-    public LogIndex ReleaseThrough => new(Volatile.Read(ref _releaseThrough));
+    public LogIndex ReleaseThroughIndex => new(Volatile.Read(ref _releaseThroughIndex));
 
     /// <inheritdoc cref="IHostedGroup.IsErasing"/>
     /// <remarks>Read on the log's thread.</remarks>
-    public bool IsErasing => store.Base.Index < _lastToErase;
+    public bool IsErasing => store.Base.Index < _lastIndexToErase;
 
     public string? UnerasableDataDescription => !host.Log.CanErase
         ? "the custom log store, which does not implement IErasableLogStore"
@@ -30,32 +30,32 @@ internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink si
     // A group that has not run since the log was set aside learns from those files that it may have lost its votes.
     private bool KeepsDamagedLog => !ownsHost && LogDamageRecorder.WasPreviousLogLost(host.Log);
 
-    public Task<bool> HasErasedAsync(long erasureId) => RunAsync(() => host.Root.Exists(MarkerFileName(erasureId)));
+    public Task<bool> HasErasedAsync(long erasureId) => RunAsync(() => host.RootDirectory.Exists(MarkerFileName(erasureId)));
 
     // Begins only once, because each attempt would add a segment that is not released until the erasure succeeds.
     public Task BeginAsync(long erasureId) => RunAsync(() =>
     {
         if (_currentErasureId != erasureId)
             host.Log.BeginErasure();
-        _lastToErase = store.LastIndex;
+        _lastIndexToErase = store.LastIndex;
         return _currentErasureId = erasureId;
     });
 
-    public Task ReleaseAsync(LogIndex through)
+    public Task ReleaseEntriesAsync(LogIndex through)
     {
-        Volatile.Write(ref _releaseThrough, through.Value);
+        Volatile.Write(ref _releaseThroughIndex, through.Value);
         return machine.CheckpointAsync();
     }
 
     public Task<IReadOnlyList<string>?> TryFinishAsync(long erasureId) => RunAsync(() =>
     {
-        if (store.Base.Index < ReleaseThrough || !host.Log.TryFinishErasure())
+        if (store.Base.Index < ReleaseThroughIndex || !host.Log.TryFinishErasure())
             return null;
-        IReadOnlyList<string>? damaged = KeepsDamagedLog ? [] : host.Log.DeleteDamaged();
+        IReadOnlyList<string>? deletedDamagedFiles = KeepsDamagedLog ? [] : host.Log.DeleteDamagedSegments();
         string markerFile = MarkerFileName(erasureId);
-        TemporaryFile.Create(host.Root, markerFile).Dispose();
-        host.Root.DeleteAll(name => name != markerFile && name.StartsWith(_markerFilePrefix, StringComparison.Ordinal));
-        return damaged;
+        TemporaryFile.Create(host.RootDirectory, markerFile).Dispose();
+        host.RootDirectory.DeleteAll(name => name != markerFile && name.StartsWith(_markerFilePrefix, StringComparison.Ordinal));
+        return deletedDamagedFiles;
     });
 
     private string MarkerFileName(long erasureId) => _markerFilePrefix + erasureId.ToString(CultureInfo.InvariantCulture);
@@ -63,18 +63,18 @@ internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink si
     // A full disk or a busy file leaves the log intact, and fails only the erasure. Any other exception stops the member.
     private Task<T> RunAsync<T>(Func<T> work)
     {
-        TaskCompletionSource<T> done = new();
-        host.Disk.Enqueue(sink, () =>
+        TaskCompletionSource<T> completion = new();
+        host.DiskWorker.Enqueue(sink, () =>
         {
             try
             {
-                done.SetResult(work());
+                completion.SetResult(work());
             }
             catch (StorageException failure) when (failure is StorageFullException or StorageIoException)
             {
-                done.SetException(failure);
+                completion.SetException(failure);
             }
         });
-        return done.Task;
+        return completion.Task;
     }
 }

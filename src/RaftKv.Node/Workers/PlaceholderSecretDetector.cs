@@ -15,7 +15,7 @@ internal static partial class PlaceholderSecretDetector
     {
         if (options.SharedSecret is { } secret && IsPlaceholder(secret))
             LooksLikePlaceholder(logger, options.NodeId, nameof(options.SharedSecret));
-        if (options.PreviousSharedSecret is { } previous && IsPlaceholder(previous))
+        if (options.PreviousSharedSecret is { } previousSecret && IsPlaceholder(previousSecret))
             LooksLikePlaceholder(logger, options.NodeId, nameof(options.PreviousSharedSecret));
     }
 

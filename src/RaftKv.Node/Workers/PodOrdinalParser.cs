@@ -9,6 +9,6 @@ internal static class PodOrdinalParser
     private const int DigitsMax = 4;
 
     /// <summary>2 for <c>orders-2</c>; null for a name that does not end with a hyphen and a number.</summary>
-    public static int? Parse(string hostName) => hostName.Split('-') is [_, .., { Length: <= DigitsMax } last]
-        && int.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out int ordinal) ? ordinal : null;
+    public static int? Parse(string hostName) => hostName.Split('-') is [_, .., { Length: <= DigitsMax } lastSegment]
+        && int.TryParse(lastSegment, NumberStyles.None, CultureInfo.InvariantCulture, out int ordinal) ? ordinal : null;
 }

@@ -29,7 +29,7 @@ internal sealed class GatewayListProvider(OrleansStoreAdapter store, GatewayOpti
     public async Task<IList<Uri>> GetGateways()
     {
         long revision = await store.GetRevisionAsync(_keys.VersionKey).ConfigureAwait(false);
-        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
+        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.AllKeys).ConfigureAwait(false));
         if (!table.HasSiloWrittenAfter(_rollCallRevision))
             return [];
         _rollCallRevision = 0;

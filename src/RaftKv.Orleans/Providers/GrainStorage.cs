@@ -16,7 +16,7 @@ internal sealed class GrainStorage(OrleansStoreAdapter store, IGrainStorageSeria
     {
         if (await store.GetAsync(KeyOf(stateName, grainId)).ConfigureAwait(false) is not { } pair)
         {
-            Reset(grainState);
+            ResetState(grainState);
             return;
         }
         grainState.State = serializer.Deserialize<T>(pair.Value);
@@ -35,13 +35,13 @@ internal sealed class GrainStorage(OrleansStoreAdapter store, IGrainStorageSeria
     {
         string key = KeyOf(stateName, grainId);
         await WriteIfETagMatchesAsync(key, grainState.ETag, Operation.Delete(key)).ConfigureAwait(false);
-        Reset(grainState);
+        ResetState(grainState);
     }
 
-    private string KeyOf(string stateName, GrainId grain) =>
-        $"{store.RootPrefix}state/{KeyPartEncoder.Escape(grain)}/{KeyPartEncoder.Escape(stateName)}";
+    private string KeyOf(string stateName, GrainId grainId) =>
+        $"{store.RootPrefix}state/{KeyPartEncoder.Escape(grainId)}/{KeyPartEncoder.Escape(stateName)}";
 
-    private void Reset<T>(IGrainState<T> state) =>
+    private void ResetState<T>(IGrainState<T> state) =>
         (state.State, state.ETag, state.RecordExists) = (activators.GetActivator<T>().Create(), null, false);
 
     private async Task<long> WriteIfETagMatchesAsync(string key, string? etag, Operation change)

@@ -12,7 +12,7 @@ internal static class KeyPartEncoder
 
     public static string Escape(string text) => Escape(StrictUtf8.GetBytes(text));
 
-    public static string Escape(GrainId grain) => $"{Escape(grain.Type.AsSpan().ToArray())}/{Escape(grain.Key.AsSpan().ToArray())}";
+    public static string Escape(GrainId grainId) => $"{Escape(grainId.Type.AsSpan().ToArray())}/{Escape(grainId.Key.AsSpan().ToArray())}";
 
     public static string ToText(string part) => WebUtility.UrlDecode(part);
 

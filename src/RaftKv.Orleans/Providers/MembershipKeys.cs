@@ -7,37 +7,37 @@ namespace RaftKv.Orleans.Providers;
 /// <summary>The keys of one Orleans cluster's membership table (docs/format.md), and the transactions that write them.</summary>
 internal sealed class MembershipKeys(OrleansStoreAdapter store, string clusterId)
 {
-    private readonly string _root = $"{store.RootPrefix}members/{KeyPartEncoder.Escape(clusterId)}/";
+    private readonly string _rootPrefix = $"{store.RootPrefix}members/{KeyPartEncoder.Escape(clusterId)}/";
 
-    public KeyRange All => KeyRange.Prefix(_root);
+    public KeyRange AllKeys => KeyRange.Prefix(_rootPrefix);
 
-    public string VersionKey => $"{_root}version";
+    public string VersionKey => $"{_rootPrefix}version";
 
-    public string RollCallKey => $"{_root}roll-call";
+    public string RollCallKey => $"{_rootPrefix}roll-call";
 
-    public string RowPrefix => $"{_root}silos/";
+    public string RowPrefix => $"{_rootPrefix}silos/";
 
     public string RowKey(SiloAddress silo) => RowPrefix + silo.ToParsableString();
 
-    public string HeartbeatKey(SiloAddress silo) => $"{_root}heartbeats/{silo.ToParsableString()}";
+    public string HeartbeatKey(SiloAddress silo) => $"{_rootPrefix}heartbeats/{silo.ToParsableString()}";
 
     // Only silos of release dc9170f0 write this key.
-    public string ShutdownKey(SiloAddress silo) => $"{_root}shutdowns/{silo.ToParsableString()}";
+    public string ShutdownKey(SiloAddress silo) => $"{_rootPrefix}shutdowns/{silo.ToParsableString()}";
 
     public Transaction InsertRow(MembershipEntry entry, TableVersion version) =>
         WriteRow(entry, version, Compare.Version(RowKey(entry.SiloAddress)).Equal(0));
 
     public Transaction UpdateRow(MembershipEntry entry, string etag, TableVersion version) =>
-        WriteRow(entry, version, Exists(entry.SiloAddress), OrleansStoreAdapter.ETagMatches(RowKey(entry.SiloAddress), etag));
+        WriteRow(entry, version, RowExists(entry.SiloAddress), OrleansStoreAdapter.ETagMatches(RowKey(entry.SiloAddress), etag));
 
     // The condition prevents a removed silo's late heartbeat from leaving an orphaned key.
     public Transaction WriteHeartbeat(SiloAddress silo, DateTime time) =>
-        Transaction.When(Exists(silo)).Then(Operation.Put(HeartbeatKey(silo), time, RowJsonContext.Default.DateTime));
+        Transaction.When(RowExists(silo)).Then(Operation.Put(HeartbeatKey(silo), time, RowJsonContext.Default.DateTime));
 
-    private Compare Exists(SiloAddress silo) => Compare.Version(RowKey(silo)).Greater(0);
+    private Compare RowExists(SiloAddress silo) => Compare.Version(RowKey(silo)).Greater(0);
 
     private Transaction WriteRow(MembershipEntry entry, TableVersion version, params Compare[] conditions) =>
         Transaction.When([OrleansStoreAdapter.ETagMatches(VersionKey, version.VersionEtag), .. conditions]).Then(
-            Operation.Put(RowKey(entry.SiloAddress), SiloRow.Of(entry), RowJsonContext.Default.SiloRow),
+            Operation.Put(RowKey(entry.SiloAddress), SiloRow.FromEntry(entry), RowJsonContext.Default.SiloRow),
             Operation.Put(VersionKey, version.Version, RowJsonContext.Default.Int32));
 }

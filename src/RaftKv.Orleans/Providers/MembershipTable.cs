@@ -9,14 +9,14 @@ namespace RaftKv.Orleans.Providers;
 /// The membership table of one Orleans cluster. A heartbeat has its own key, so it changes no ETag, and an update of the row cannot undo it.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="self">The local silo. Null if the table is used without a silo, such as by a tool.</param>
-internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? self) : IMembershipTable, IDisposable
+/// <param name="localSilo">The local silo. Null if the table is used without a silo, such as by a tool.</param>
+internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? localSilo) : IMembershipTable, IDisposable
 {
     private readonly MembershipKeys _keys = new(store, store.ClusterId);
 
     [SuppressMessage("Usage", "CA2213", Justification = "A token source without a timer holds nothing.")]
-    private readonly CancellationTokenSource _stopping = new();
-    private Task? _rollCallResponder;
+    private readonly CancellationTokenSource _stopSource = new();
+    private Task? _rollCallResponderTask;
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
 
@@ -24,16 +24,16 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? se
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
         await store.WaitForClusterAsync(cancellationToken).ConfigureAwait(false);
-        if (self is null || _rollCallResponder is not null)
+        if (localSilo is null || _rollCallResponderTask is not null)
             return;
         SiloPresenceVerifier verifier = new(store, _keys, store.MembershipOptions);
-        await store.RetryAsync(() => verifier.EvictAbsentSilosAsync(self, cancellationToken), cancellationToken).ConfigureAwait(false);
-        _rollCallResponder = Task.Run(() => verifier.RespondAsync(self, _stopping.Token), CancellationToken.None);
+        await store.RetryAsync(() => verifier.EvictAbsentSilosAsync(localSilo, cancellationToken), cancellationToken).ConfigureAwait(false);
+        _rollCallResponderTask = Task.Run(() => verifier.RespondToRollCallsAsync(localSilo, _stopSource.Token), CancellationToken.None);
     }
 
     public async Task<MembershipTableData> ReadAll()
     {
-        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
+        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.AllKeys).ConfigureAwait(false));
         return new MembershipTableData([.. table.Rows.Select(static row => Tuple.Create(row.Entry, row.ETag))], table.Version);
     }
 
@@ -55,8 +55,8 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? se
     {
         foreach ((MembershipEntry entry, string etag) in (await ReadAll().ConfigureAwait(false)).Members)
         {
-            DateTime[] updates = [entry.StartTime, entry.IAmAliveTime, .. entry.SuspectTimes!.Select(static vote => vote.Item2)];
-            if (entry.Status != SiloStatus.Dead || updates.Max() >= beforeDate.UtcDateTime)
+            DateTime[] updateTimes = [entry.StartTime, entry.IAmAliveTime, .. entry.SuspectTimes!.Select(static vote => vote.Item2)];
+            if (entry.Status != SiloStatus.Dead || updateTimes.Max() >= beforeDate.UtcDateTime)
                 continue;
             SiloAddress silo = entry.SiloAddress;
             Transaction removal = Transaction.When(OrleansStoreAdapter.ETagMatches(_keys.RowKey(silo), etag))
@@ -66,9 +66,9 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? se
     }
 
     public Task DeleteMembershipTableEntries(string clusterId) =>
-        store.WriteAsync(Transaction.Always(Operation.Delete(new MembershipKeys(store, clusterId).All)), $"the membership table of {clusterId}");
+        store.WriteAsync(Transaction.Always(Operation.Delete(new MembershipKeys(store, clusterId).AllKeys)), $"the membership table of {clusterId}");
 
-    public void Dispose() => _stopping.Cancel();
+    public void Dispose() => _stopSource.Cancel();
 
     private async Task<bool> WriteRowAsync(MembershipEntry entry, Transaction write) =>
         (await store.WriteAsync(write, _keys.RowKey(entry.SiloAddress)).ConfigureAwait(false)).Succeeded;

@@ -50,7 +50,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
     {
         RequireOwnPort();
         TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
-        long start = TimeProvider.System.GetTimestamp();
+        long startTimestamp = TimeProvider.System.GetTimestamp();
         for (string? loggedReason = null; ;)
         {
             try
@@ -61,7 +61,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
             catch (Exception failure) when (FailureClassifier.IsTransient(Store, failure))
             {
                 string reason = StoreEnvironment.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
-                if (TimeProvider.System.GetElapsedTime(start) >= timeout)
+                if (TimeProvider.System.GetElapsedTime(startTimestamp) >= timeout)
                 {
                     throw new OrleansException(
                         $"Orleans cannot start, because the RaftKv cluster was not available within {timeout} (MaxJoinAttemptTime). {reason} "

@@ -7,7 +7,7 @@ namespace RaftKv.Orleans.Providers;
 /// <summary>The reminders of one Orleans service. A key begins with the grain's hash, so a silo's part of the ring is a range of keys.</summary>
 internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
 {
-    private readonly string _root = $"{store.RootPrefix}reminders/";
+    private readonly string _rootPrefix = $"{store.RootPrefix}reminders/";
 
     public Task StartAsync(CancellationToken cancellationToken = default) => store.WaitForClusterAsync(cancellationToken);
 
@@ -19,7 +19,7 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
     // The range is (begin, end]. It wraps around unless begin is less than end.
     public Task<ReminderTableData> ReadRows(uint begin, uint end) => begin < end
         ? ReadAsync(KeyRange.Between(KeyAfterHash(begin), KeyAfterHash(end)))
-        : ReadAsync(KeyRange.Between(KeyAfterHash(begin), KeyAfterHash(uint.MaxValue)), KeyRange.Between(_root, KeyAfterHash(end)));
+        : ReadAsync(KeyRange.Between(KeyAfterHash(begin), KeyAfterHash(uint.MaxValue)), KeyRange.Between(_rootPrefix, KeyAfterHash(end)));
 
     public async Task<string?> UpsertRow(ReminderEntry entry)
     {
@@ -36,14 +36,14 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
         return (await store.WriteAsync(removal, key).ConfigureAwait(false)).Succeeded;
     }
 
-    public Task TestOnlyClearTable() => store.WriteAsync(Transaction.Always(Operation.Delete(KeyRange.Prefix(_root))), _root);
+    public Task TestOnlyClearTable() => store.WriteAsync(Transaction.Always(Operation.Delete(KeyRange.Prefix(_rootPrefix))), _rootPrefix);
 
-    private string PrefixOf(GrainId grain) => $"{_root}{grain.GetUniformHashCode():X8}/{KeyPartEncoder.Escape(grain)}/";
+    private string PrefixOf(GrainId grainId) => $"{_rootPrefix}{grainId.GetUniformHashCode():X8}/{KeyPartEncoder.Escape(grainId)}/";
 
-    private string KeyOf(GrainId grain, string name) => PrefixOf(grain) + KeyPartEncoder.Escape(name);
+    private string KeyOf(GrainId grainId, string name) => PrefixOf(grainId) + KeyPartEncoder.Escape(name);
 
     // '0' follows '/' in ASCII, so the result sorts after all keys with this hash and before those with the next hash.
-    private string KeyAfterHash(uint hash) => $"{_root}{hash:X8}0";
+    private string KeyAfterHash(uint hash) => $"{_rootPrefix}{hash:X8}0";
 
     private async Task<ReminderTableData> ReadAsync(params KeyRange[] ranges)
     {
@@ -55,7 +55,7 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
 
     private ReminderEntry ToEntry(KeyValue pair)
     {
-        if (pair.KeyText[_root.Length..].Split('/') is not [_, string type, string key, string name])
+        if (pair.KeyText[_rootPrefix.Length..].Split('/') is not [_, string type, string key, string name])
             throw new OrleansException($"The key {pair.KeyText} is not a reminder. Delete it, or give Orleans another KeyPrefix.");
         ReminderRow row = RowJsonContext.Read(pair, RowJsonContext.Default.ReminderRow);
         return new ReminderEntry

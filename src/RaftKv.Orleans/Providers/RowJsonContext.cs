@@ -11,11 +11,11 @@ namespace RaftKv.Orleans.Providers;
 [JsonSerializable(typeof(ReminderRow))]
 internal sealed partial class RowJsonContext : JsonSerializerContext
 {
-    public static T Read<T>(KeyValue pair, JsonTypeInfo<T> type)
+    public static T Read<T>(KeyValue pair, JsonTypeInfo<T> typeInfo)
     {
         try
         {
-            return JsonSerializer.Deserialize(pair.Value.Span, type) ?? throw new JsonException("The value is null.");
+            return JsonSerializer.Deserialize(pair.Value.Span, typeInfo) ?? throw new JsonException("The value is null.");
         }
         catch (JsonException invalid)
         {

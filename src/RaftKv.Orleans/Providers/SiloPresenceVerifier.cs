@@ -16,15 +16,15 @@ namespace RaftKv.Orleans.Providers;
 /// The caller writes the roll-call key, and each silo answers with a heartbeat. One answer proves the whole table, because the answering silo
 /// verified the table when it joined. Silos of release dc9170f0 answer only with their periodic heartbeat, so the wait covers that period.
 /// </remarks>
-internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter provider, MembershipKeys keys, ClusterMembershipOptions options)
+internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdapter, MembershipKeys keys, ClusterMembershipOptions options)
 {
     private const int PollsBeforeWarning = 6;
 
     private static readonly TimeSpan PollDelayMin = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan PollDelayMax = TimeSpan.FromMilliseconds(500);
 
-    private readonly IKeyValueStore _store = provider.Store;
-    private readonly TimeProvider _time = TimeProvider.System;
+    private readonly IKeyValueStore _store = storeAdapter.Store;
+    private readonly TimeProvider _timeProvider = TimeProvider.System;
     private readonly TimeSpan _timeout = options.IAmAliveTablePublishTimeout + options.ProbeTimeout;
 
     /// <summary>Prepares the table for a joining silo: declares the other silos dead, unless they use this store.</summary>
@@ -35,9 +35,9 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter provider,
         await EvictAsync(
             self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(revision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
             "the store was restored or the silo has restarted", cancellationToken).ConfigureAwait(false);
-        long callRevision = await RequestHeartbeatAsync(revision, cancellationToken).ConfigureAwait(false);
+        long rollCallRevision = await RequestHeartbeatAsync(revision, cancellationToken).ConfigureAwait(false);
         await EvictAsync(
-            self, table => table.HasSiloWrittenAfter(callRevision) ? null : table.LiveRows.FirstOrDefault(),
+            self, table => table.HasSiloWrittenAfter(rollCallRevision) ? null : table.LiveRows.FirstOrDefault(),
             $"no silo has written to this store for {_timeout}", cancellationToken).ConfigureAwait(false);
     }
 
@@ -59,7 +59,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter provider,
     }
 
     /// <summary>Answers roll calls until the token is canceled or the store fails permanently.</summary>
-    public async Task RespondAsync(SiloAddress self, CancellationToken stopping)
+    public async Task RespondToRollCallsAsync(SiloAddress self, CancellationToken stopping)
     {
         TraceSuppressor.Suppress();
         while (!stopping.IsCancellationRequested)
@@ -80,11 +80,11 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter provider,
                 if (!FailureClassifier.IsTransient(_store, failure))
                     return;
             }
-            await Task.Delay(PollDelayMax, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(PollDelayMax, _timeProvider, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         async Task<long> WriteHeartbeatAsync() =>
-            (await _store.TransactAsync(keys.WriteHeartbeat(self, _time.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false)).Revision;
+            (await _store.TransactAsync(keys.WriteHeartbeat(self, _timeProvider.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false)).Revision;
     }
 
     [LoggerMessage(305, LogLevel.Warning, "Orleans is waiting up to {Timeout} for a heartbeat from one of the silos in the membership table")]
@@ -96,42 +96,43 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter provider,
     // Returns 0 once a silo has answered. Returns the revision of the call if no silo is left to answer, or if the time is up.
     private async Task<long> RequestHeartbeatAsync(long revision, CancellationToken cancellationToken)
     {
-        if (!HasLiveSilo(await ReadAsync(cancellationToken).ConfigureAwait(false)))
+        if (!HasLiveSilo(await ReadTableAsync(cancellationToken).ConfigureAwait(false)))
             return revision;
-        long callRevision = (await _store.PutAsync(keys.RollCallKey, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
-        long start = _time.GetTimestamp();
-        for (int polls = 1; _time.GetElapsedTime(start) < _timeout; polls++)
+        long rollCallRevision = (await _store.PutAsync(keys.RollCallKey, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        long startTimestamp = _timeProvider.GetTimestamp();
+        for (int pollCount = 1; _timeProvider.GetElapsedTime(startTimestamp) < _timeout; pollCount++)
         {
-            await Task.Delay(Backoff.Delay(PollDelayMin, PollDelayMax, polls), _time, cancellationToken).ConfigureAwait(false);
-            StoredMembershipTable table = await ReadAsync(cancellationToken).ConfigureAwait(false);
-            if (table.HasSiloWrittenAfter(callRevision))
+            await Task.Delay(Backoff.Delay(PollDelayMin, PollDelayMax, pollCount), _timeProvider, cancellationToken).ConfigureAwait(false);
+            StoredMembershipTable table = await ReadTableAsync(cancellationToken).ConfigureAwait(false);
+            if (table.HasSiloWrittenAfter(rollCallRevision))
                 return 0;
             if (!HasLiveSilo(table))
                 break;
-            if (polls == PollsBeforeWarning)
-                LogWaiting(provider.Logger, _timeout);
+            if (pollCount == PollsBeforeWarning)
+                LogWaiting(storeAdapter.Logger, _timeout);
         }
-        return callRevision;
+        return rollCallRevision;
 
         bool HasLiveSilo(StoredMembershipTable table) => table.LiveRows.Any(row => !row.PredatesRestore(revision));
     }
 
     // Reads the table again after each write, because other silos may be joining too.
     private async Task EvictAsync(
-        SiloAddress self, Func<StoredMembershipTable, StoredMembershipTable.Row?> choose, string reason, CancellationToken cancellationToken)
+        SiloAddress self, Func<StoredMembershipTable, StoredMembershipTable.Row?> selectRow, string reason, CancellationToken cancellationToken)
     {
-        while (await ReadAsync(cancellationToken).ConfigureAwait(false) is var table && choose(table) is var (entry, etag, _))
+        while (await ReadTableAsync(cancellationToken).ConfigureAwait(false) is var table && selectRow(table) is var (entry, etag, _))
         {
             entry.Status = SiloStatus.Dead;
-            entry.AddSuspector(self, _time.GetUtcNow().UtcDateTime);
+            entry.AddSuspector(self, _timeProvider.GetUtcNow().UtcDateTime);
             if ((await _store.TransactAsync(keys.UpdateRow(entry, etag, table.Version.Next()), cancellationToken).ConfigureAwait(false)).Succeeded)
-                LogEvicted(provider.Logger, entry.SiloAddress, reason);
+                LogEvicted(storeAdapter.Logger, entry.SiloAddress, reason);
         }
     }
 
     private async Task<long> ReadRevisionAsync(CancellationToken cancellationToken) =>
         (await _store.RangeAsync(KeyRange.Single(keys.VersionKey), cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
 
-    private async Task<StoredMembershipTable> ReadAsync(CancellationToken cancellationToken) =>
-        new(keys, await _store.EnumerateAsync(keys.All, cancellationToken: cancellationToken).ToListAsync(cancellationToken).ConfigureAwait(false));
+    private async Task<StoredMembershipTable> ReadTableAsync(CancellationToken cancellationToken) =>
+        new(keys, await _store.EnumerateAsync(keys.AllKeys, cancellationToken: cancellationToken).ToListAsync(cancellationToken)
+            .ConfigureAwait(false));
 }

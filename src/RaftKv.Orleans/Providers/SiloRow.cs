@@ -8,7 +8,7 @@ internal sealed record SiloRow(
     string Address, SiloStatus Status, int ProxyPort, string HostName, string SiloName, string? RoleName, int UpdateZone, int FaultZone,
     DateTime StartTime, DateTime AliveTime, SiloRow.Vote[] Votes)
 {
-    public static SiloRow Of(MembershipEntry entry) => new(
+    public static SiloRow FromEntry(MembershipEntry entry) => new(
         entry.SiloAddress.ToParsableString(), entry.Status, entry.ProxyPort, entry.HostName, entry.SiloName, entry.RoleName, entry.UpdateZone,
         entry.FaultZone, entry.StartTime, entry.IAmAliveTime,
         [.. (entry.SuspectTimes ?? []).Select(static vote => new Vote(vote.Item1.ToParsableString(), vote.Item2))]);

@@ -8,18 +8,19 @@ internal sealed class StoredMembershipTable
 {
     public StoredMembershipTable(MembershipKeys keys, IEnumerable<KeyValue> pairs)
     {
-        Dictionary<string, KeyValue> table = pairs.ToDictionary(static pair => pair.KeyText);
-        Rows = [.. table.Values.Where(pair => pair.KeyText.StartsWith(keys.RowPrefix, StringComparison.Ordinal)).Select(ReadRow)];
-        KeyValue? version = table.GetValueOrDefault(keys.VersionKey);
-        int number = version is null ? 0 : RowJsonContext.Read(version, RowJsonContext.Default.Int32);
-        Version = new TableVersion(number, OrleansStoreAdapter.ETagOf(version?.ModRevision ?? 0));
+        Dictionary<string, KeyValue> pairsByKey = pairs.ToDictionary(static pair => pair.KeyText);
+        Rows = [.. pairsByKey.Values.Where(pair => pair.KeyText.StartsWith(keys.RowPrefix, StringComparison.Ordinal)).Select(ReadRow)];
+        KeyValue? version = pairsByKey.GetValueOrDefault(keys.VersionKey);
+        int versionNumber = version is null ? 0 : RowJsonContext.Read(version, RowJsonContext.Default.Int32);
+        Version = new TableVersion(versionNumber, OrleansStoreAdapter.ETagOf(version?.ModRevision ?? 0));
 
         Row ReadRow(KeyValue pair)
         {
             MembershipEntry entry = RowJsonContext.Read(pair, RowJsonContext.Default.SiloRow).ToEntry();
-            KeyValue? heartbeat = table.GetValueOrDefault(keys.HeartbeatKey(entry.SiloAddress));
-            if (heartbeat is not null && RowJsonContext.Read(heartbeat, RowJsonContext.Default.DateTime) is var time && time > entry.IAmAliveTime)
-                entry.IAmAliveTime = time;
+            KeyValue? heartbeat = pairsByKey.GetValueOrDefault(keys.HeartbeatKey(entry.SiloAddress));
+            if (heartbeat is not null && RowJsonContext.Read(heartbeat, RowJsonContext.Default.DateTime) is var heartbeatTime
+                && heartbeatTime > entry.IAmAliveTime)
+                entry.IAmAliveTime = heartbeatTime;
             return new Row(entry, OrleansStoreAdapter.ETagOf(pair.ModRevision), Math.Max(pair.ModRevision, heartbeat?.ModRevision ?? 0));
         }
     }
@@ -32,7 +33,7 @@ internal sealed class StoredMembershipTable
     public IEnumerable<Row> LiveRows => Rows.Where(static row => row.Entry.Status != SiloStatus.Dead);
 
     /// <summary>Whether a live silo has written to this store after the given revision.</summary>
-    public bool HasSiloWrittenAfter(long callRevision) => LiveRows.Any(row => row.LastWriteRevision > callRevision);
+    public bool HasSiloWrittenAfter(long rollCallRevision) => LiveRows.Any(row => row.LastWriteRevision > rollCallRevision);
 
     /// <param name="Entry">The row, with the time of its last heartbeat.</param>
     /// <param name="ETag">The row's ETag.</param>

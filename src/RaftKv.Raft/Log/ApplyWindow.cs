@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Log;
 
 /// <summary>Hands out committed entries for applying, once each and in order. It limits the bytes that are handed out but not yet applied.</summary>
-internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
+internal sealed class ApplyWindow(LogIndex appliedIndex, long bytesMax)
 {
     // The most entries that one request reads back from the disk.
     private const int FetchEntriesMax = 4096;
@@ -17,22 +17,24 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
     /// <summary>The size of the entries that are handed out but not yet applied.</summary>
     public long OutstandingBytes { get; private set; }
 
-    public LogIndex Applied { get; private set; } = applied;
+    public LogIndex AppliedIndex { get; private set; } = appliedIndex;
 
-    public LogIndex HandedOutIndex { get; private set; } = applied;
+    public LogIndex HandedOutIndex { get; private set; } = appliedIndex;
 
     /// <summary>Whether a page can be taken now.</summary>
-    public bool HasBatch(RaftLog log, LogIndex commit) =>
-        HasCapacity && (!_fetchedEntries.IsEmpty || (HasEntriesToApply(log, commit) && log.InWindow(HandedOutIndex.Next)));
+    public bool HasBatch(RaftLog log, LogIndex commitIndex) =>
+        HasCapacity && (!_fetchedEntries.IsEmpty || (HasEntriesToApply(log, commitIndex) && log.IsInMemory(HandedOutIndex.Next)));
 
     /// <summary>Returns the range to read from the disk, if the next entries are neither in memory nor already requested.</summary>
-    public LogRange? NextRangeToRead(RaftLog log, LogIndex commit)
+    public LogRange? NextRangeToRead(RaftLog log, LogIndex commitIndex)
     {
-        LogIndex first = HandedOutIndex.Next;
-        if (!HasEntriesToApply(log, commit) || log.InWindow(first) || !HasCapacity || !_fetchedEntries.IsEmpty || _requestedRange?.First == first)
+        LogIndex firstIndex = HandedOutIndex.Next;
+        if (!HasEntriesToApply(log, commitIndex) || log.IsInMemory(firstIndex) || !HasCapacity || !_fetchedEntries.IsEmpty
+            || _requestedRange?.First == firstIndex)
             return null;
-        LogIndex last = LogIndex.Min(log.FirstInMemory.Previous, LogIndex.Min(commit, log.DurableIndex));
-        _requestedRange = new LogRange(first, LogIndex.Min(last, new LogIndex(first.Value + FetchEntriesMax - 1)), BytesMax - OutstandingBytes);
+        LogIndex lastIndex = LogIndex.Min(log.FirstInMemory.Previous, LogIndex.Min(commitIndex, log.DurableIndex));
+        _requestedRange = new LogRange(
+            firstIndex, LogIndex.Min(lastIndex, new LogIndex(firstIndex.Value + FetchEntriesMax - 1)), BytesMax - OutstandingBytes);
         return _requestedRange;
     }
 
@@ -52,7 +54,7 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
         _fetchedEntries = entries;
     }
 
-    public EntrySlice TakeBatch(RaftLog log, LogIndex commit)
+    public EntrySlice TakeBatch(RaftLog log, LogIndex commitIndex)
     {
         long freeBytes = BytesMax - OutstandingBytes;
         EntrySlice batch;
@@ -62,9 +64,9 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
             _fetchedEntries = _fetchedEntries[batch.Entries.Length..];
         }
         else
-            batch = log.Slice(HandedOutIndex.Next, LogIndex.Min(commit, log.DurableIndex), freeBytes);
+            batch = log.Slice(HandedOutIndex.Next, LogIndex.Min(commitIndex, log.DurableIndex), freeBytes);
         ReadOnlySpan<Entry> entries = batch.Entries.Span;
-        Invariant.Check(entries[0].Index == HandedOutIndex.Next && entries[^1].Index <= commit);
+        Invariant.Check(entries[0].Index == HandedOutIndex.Next && entries[^1].Index <= commitIndex);
         HandedOutIndex = entries[^1].Index;
         OutstandingBytes += batch.Bytes;
         // Pin the chunk until the page is applied, because the caller may return the page's Ready earlier.
@@ -78,8 +80,8 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
     {
         Invariant.Check(index <= HandedOutIndex);
         bool wasFull = !HasCapacity;
-        Applied = LogIndex.Max(Applied, index);
-        while (_batches.TryPeek(out ApplyBatch batch) && batch.Last <= Applied)
+        AppliedIndex = LogIndex.Max(AppliedIndex, index);
+        while (_batches.TryPeek(out ApplyBatch batch) && batch.LastIndex <= AppliedIndex)
         {
             _batches.Dequeue();
             OutstandingBytes -= batch.Bytes;
@@ -102,29 +104,29 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
         _fetchedEntries = default;
         _requestedRange = null;
         OutstandingBytes = 0;
-        Applied = HandedOutIndex = index;
+        AppliedIndex = HandedOutIndex = index;
     }
 
     /// <summary>Checks that the handed-out entries are committed and durable, and that the byte count matches the pages.</summary>
-    public void Audit(RaftLog log, LogIndex commit)
+    public void CheckInvariants(RaftLog log, LogIndex commitIndex)
     {
-        Invariant.Check(Applied <= HandedOutIndex && HandedOutIndex <= commit && HandedOutIndex <= log.DurableIndex);
+        Invariant.Check(AppliedIndex <= HandedOutIndex && HandedOutIndex <= commitIndex && HandedOutIndex <= log.DurableIndex);
         long bytes = 0;
-        LogIndex last = Applied;
+        LogIndex lastIndex = AppliedIndex;
         foreach (ApplyBatch batch in _batches)
         {
-            Invariant.Check(batch.Last > last);
-            (last, bytes) = (batch.Last, bytes + batch.Bytes);
+            Invariant.Check(batch.LastIndex > lastIndex);
+            (lastIndex, bytes) = (batch.LastIndex, bytes + batch.Bytes);
         }
-        Invariant.Check(bytes == OutstandingBytes && (_batches.Count == 0 || last == HandedOutIndex));
+        Invariant.Check(bytes == OutstandingBytes && (_batches.Count == 0 || lastIndex == HandedOutIndex));
     }
 
     /// <summary>Whether the byte limit is delaying entries that are ready to apply.</summary>
-    public bool IsThrottled(RaftLog log, LogIndex commit) => !HasCapacity && HasEntriesToApply(log, commit);
+    public bool IsThrottled(RaftLog log, LogIndex commitIndex) => !HasCapacity && HasEntriesToApply(log, commitIndex);
 
     private bool HasCapacity => OutstandingBytes < BytesMax;
 
-    private bool HasEntriesToApply(RaftLog log, LogIndex commit) => HandedOutIndex < LogIndex.Min(commit, log.DurableIndex);
+    private bool HasEntriesToApply(RaftLog log, LogIndex commitIndex) => HandedOutIndex < LogIndex.Min(commitIndex, log.DurableIndex);
 
     private static ReadOnlyMemory<Entry> LimitToBytes(ReadOnlyMemory<Entry> entries, long bytesMax)
     {
@@ -141,5 +143,5 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
         return entries[..count];
     }
 
-    private readonly record struct ApplyBatch(LogIndex Last, long Bytes, EntryChunk? Chunk);
+    private readonly record struct ApplyBatch(LogIndex LastIndex, long Bytes, EntryChunk? Chunk);
 }

@@ -62,7 +62,7 @@ internal sealed class ConfigurationHistory
     }
 
     /// <summary>The configuration that was in effect at an index.</summary>
-    public Configuration At(LogIndex index)
+    public Configuration ConfigurationAt(LogIndex index)
     {
         int i = _entries.Count - 1;
         while (i > 0 && _entries[i].Index > index)
@@ -102,22 +102,22 @@ internal sealed class ConfigurationHistory
     }
 
     /// <summary>Checks that the retained configurations match the log's configuration entries exactly.</summary>
-    public void Audit(RaftLog log)
+    public void CheckInvariants(RaftLog log)
     {
         Invariant.Check(_entries[0].Index <= log.Base.Index && Index == _entries[^1].Index && Current == _entries[^1].Configuration);
         for (int i = 1; i < _entries.Count; i++)
             Invariant.Check(_entries[i].Index > _entries[i - 1].Index && _entries[i].Index > log.Base.Index);
         int countInLog = 0;
-        LogIndex first = LogIndex.Max(log.FirstInMemory, log.Base.Index.Next);
-        for (LogIndex index = first; index <= log.LastIndex; index = index.Next)
+        LogIndex firstIndex = LogIndex.Max(log.FirstInMemory, log.Base.Index.Next);
+        for (LogIndex index = firstIndex; index <= log.LastIndex; index = index.Next)
         {
             if (log[index].Kind != EntryKind.Configuration)
                 continue;
             countInLog++;
             bool isDecoded = ConfigurationCodec.TryDecode(log[index].Payload.Span, out Configuration configuration);
-            Invariant.Check(isDecoded && configuration.Equals(At(index)));
+            Invariant.Check(isDecoded && configuration.Equals(ConfigurationAt(index)));
         }
-        Invariant.Check(countInLog == CountAfter(first.Previous));
+        Invariant.Check(countInLog == CountAfter(firstIndex.Previous));
     }
 
     public void ResetTo(LogIndex newBase, Configuration configuration)
@@ -132,10 +132,10 @@ internal sealed class ConfigurationHistory
     private void UpdateIdentityEntryIndex()
     {
         // Count only the configurations with the current identity. A group that was forced into a new cluster had a different one before.
-        int first = _entries.Count;
-        while (first > 0 && Current.Identity != 0 && _entries[first - 1].Configuration.Identity == Current.Identity)
-            first--;
-        IdentityEntryIndex = first < _entries.Count ? _entries[first].Index : LogIndex.Zero;
+        int firstIndex = _entries.Count;
+        while (firstIndex > 0 && Current.Identity != 0 && _entries[firstIndex - 1].Configuration.Identity == Current.Identity)
+            firstIndex--;
+        IdentityEntryIndex = firstIndex < _entries.Count ? _entries[firstIndex].Index : LogIndex.Zero;
     }
 
     private void RememberIncarnations(ConfigurationEntry entry)

@@ -20,27 +20,27 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     private bool _isReleased;
     private long _bytesMax;
 
-    public LogIndex First { get; private set; }
+    public LogIndex FirstIndex { get; private set; }
 
     /// <summary>Entry bytes of the window before this chunk, counted from an arbitrary origin.</summary>
-    public long StartBytes { get; private set; }
+    public long StartByteOffset { get; private set; }
 
     public int Count { get; private set; }
 
-    public bool IsFull => Count == EntriesMax || EndBytes - StartBytes >= _bytesMax;
+    public bool IsFull => Count == EntriesMax || EndByteOffset - StartByteOffset >= _bytesMax;
 
-    public LogIndex End => new(First.Value + Count);
+    public LogIndex EndIndex => new(FirstIndex.Value + Count);
 
-    public long EndBytes => Count == 0 ? StartBytes : _cumulativeBytes[Count - 1];
+    public long EndByteOffset => Count == 0 ? StartByteOffset : _cumulativeBytes[Count - 1];
 
     public Entry this[int offset] => _entries[offset];
 
     /// <summary>Prepares the chunk for new entries.</summary>
-    /// <param name="first">The index of the first entry that will be added.</param>
-    /// <param name="startBytes">See <see cref="StartBytes"/>.</param>
+    /// <param name="firstIndex">The index of the first entry that will be added.</param>
+    /// <param name="startByteOffset">See <see cref="StartByteOffset"/>.</param>
     /// <param name="bytesMax">The size at which the chunk is full. The last entry may exceed it.</param>
-    public void Initialize(LogIndex first, long startBytes, long bytesMax) =>
-        (First, StartBytes, _bytesMax, _isReleased) = (first, startBytes, bytesMax, false);
+    public void Initialize(LogIndex firstIndex, long startByteOffset, long bytesMax) =>
+        (FirstIndex, StartByteOffset, _bytesMax, _isReleased) = (firstIndex, startByteOffset, bytesMax, false);
 
     public void Pin() => _pinCount++;
 
@@ -62,7 +62,7 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     {
         if (Count == _entries.Length)
             Grow();
-        long bytes = EndBytes + entry.SizeBytes;
+        long bytes = EndByteOffset + entry.SizeBytes;
         _cumulativeBytes[Count] = bytes;
         _entries[Count] = entry;
         Count++;
@@ -70,7 +70,7 @@ internal sealed class EntryChunk(EntryChunkPool pool)
 
     public EntryChunk CopyPrefix(int count)
     {
-        EntryChunk copy = pool.Take(First, StartBytes, _bytesMax);
+        EntryChunk copy = pool.Take(FirstIndex, StartByteOffset, _bytesMax);
         for (int i = 0; i < count; i++)
             copy.Add(_entries[i]);
         return copy;
@@ -78,31 +78,31 @@ internal sealed class EntryChunk(EntryChunkPool pool)
 
     public long BytesThrough(int offset) => _cumulativeBytes[offset];
 
-    public long BytesBefore(int offset) => offset == 0 ? StartBytes : _cumulativeBytes[offset - 1];
+    public long BytesBefore(int offset) => offset == 0 ? StartByteOffset : _cumulativeBytes[offset - 1];
 
     /// <summary>Returns entries from an offset, limited by count and by size. Returns at least one entry.</summary>
     public EntrySlice Slice(int offset, int countMax, long bytesMax)
     {
         int count = Math.Min(countMax, Count - offset);
-        long limit = BytesBefore(offset) + bytesMax;
-        if (_cumulativeBytes[offset + count - 1] > limit)
+        long cumulativeBytesMax = BytesBefore(offset) + bytesMax;
+        if (_cumulativeBytes[offset + count - 1] > cumulativeBytesMax)
         {
-            int found = Array.BinarySearch(_cumulativeBytes, offset, count, limit);
-            int fittingCount = found >= 0 ? found - offset + 1 : ~found - offset;
+            int searchResult = Array.BinarySearch(_cumulativeBytes, offset, count, cumulativeBytesMax);
+            int fittingCount = searchResult >= 0 ? searchResult - offset + 1 : ~searchResult - offset;
             count = Math.Max(1, fittingCount);
         }
         return new EntrySlice(_entries.AsMemory(offset, count), _cumulativeBytes[offset + count - 1] - BytesBefore(offset), this);
     }
 
     /// <summary>Checks each entry's index, term and cumulative byte count.</summary>
-    public void Audit(LogTermMap terms)
+    public void CheckInvariants(LogTermMap terms)
     {
-        long bytes = StartBytes;
+        long bytes = StartByteOffset;
         for (int i = 0; i < Count; i++)
         {
             Entry entry = _entries[i];
             bytes += entry.SizeBytes;
-            Invariant.Check(entry.Index.Value == First.Value + i && _cumulativeBytes[i] == bytes);
+            Invariant.Check(entry.Index.Value == FirstIndex.Value + i && _cumulativeBytes[i] == bytes);
             Invariant.Check(entry.Index < terms.Base.Index || terms.Contains(entry.Position));
         }
     }
@@ -122,9 +122,9 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     {
         int capacity = Math.Min(EntriesMax, _entries.Length * 8);
         Entry[] entries = new Entry[capacity];
-        long[] endBytes = new long[capacity];
+        long[] cumulativeBytes = new long[capacity];
         _entries.AsSpan(0, Count).CopyTo(entries);
-        _cumulativeBytes.AsSpan(0, Count).CopyTo(endBytes);
-        (_entries, _cumulativeBytes) = (entries, endBytes);
+        _cumulativeBytes.AsSpan(0, Count).CopyTo(cumulativeBytes);
+        (_entries, _cumulativeBytes) = (entries, cumulativeBytes);
     }
 }

@@ -7,14 +7,14 @@ internal sealed class EntryChunkPool
     // read or a few messages. The pool holds at most 128 KiB.
     private const int ChunksMax = 16;
 
-    private BoundedPool<EntryChunk> _free = new(ChunksMax);
+    private BoundedPool<EntryChunk> _freeChunks = new(ChunksMax);
 
-    public EntryChunk Take(LogIndex first, long startBytes, long bytesMax)
+    public EntryChunk Take(LogIndex firstIndex, long startByteOffset, long bytesMax)
     {
-        EntryChunk chunk = _free.Take() ?? new EntryChunk(this);
-        chunk.Initialize(first, startBytes, bytesMax);
+        EntryChunk chunk = _freeChunks.Take() ?? new EntryChunk(this);
+        chunk.Initialize(firstIndex, startByteOffset, bytesMax);
         return chunk;
     }
 
-    public void Add(EntryChunk chunk) => _free.Add(chunk);
+    public void Add(EntryChunk chunk) => _freeChunks.Add(chunk);
 }

@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Log;
 
 /// <summary>The newest entries of the log, in memory. Older entries must be read from the disk.</summary>
-internal sealed class EntryWindow(LogIndex last)
+internal sealed class EntryWindow(LogIndex lastIndex)
 {
     // The window evicts whole chunks, so a chunk's size is half of the window's target size, clamped to these bounds.
     private const long ChunkBytesMin = 32 * 1024;
@@ -11,21 +11,21 @@ internal sealed class EntryWindow(LogIndex last)
     private readonly EntryChunkPool _pool = new();
     private EntryChunk? _lastChunk;
 
-    /// <summary>The index of the first entry in the window. Equals <see cref="End"/> if the window is empty.</summary>
-    public LogIndex First { get; private set; } = last.Next;
+    /// <summary>The index of the first entry in the window. Equals <see cref="EndIndex"/> if the window is empty.</summary>
+    public LogIndex FirstIndex { get; private set; } = lastIndex.Next;
 
     /// <summary>One past the last entry.</summary>
-    public LogIndex End { get; private set; } = last.Next;
+    public LogIndex EndIndex { get; private set; } = lastIndex.Next;
 
-    public long Bytes => EndBytes - StartBytes;
+    public long Bytes => EndByteOffset - StartByteOffset;
 
     /// <summary>Bytes of all entries up to the last, counted from an arbitrary origin.</summary>
-    public long EndBytes { get; private set; }
+    public long EndByteOffset { get; private set; }
 
     /// <summary>The target size of the window, which determines the size of new chunks.</summary>
     public long TargetBytes { private get; set; } = ChunkBytesMax;
 
-    public bool Contains(LogIndex index) => index >= First && index < End;
+    public bool Contains(LogIndex index) => index >= FirstIndex && index < EndIndex;
 
     public Entry this[LogIndex index]
     {
@@ -38,113 +38,114 @@ internal sealed class EntryWindow(LogIndex last)
 
     public void Append(Entry entry)
     {
-        Invariant.Check(entry.Index == End);
+        Invariant.Check(entry.Index == EndIndex);
         if (_lastChunk is null || _lastChunk.IsFull)
         {
-            _lastChunk = _pool.Take(End, EndBytes, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
+            _lastChunk = _pool.Take(EndIndex, EndByteOffset, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
             _chunks.Add(_lastChunk);
         }
         _lastChunk.Add(entry);
-        (End, EndBytes) = (End.Next, _lastChunk.EndBytes);
+        (EndIndex, EndByteOffset) = (EndIndex.Next, _lastChunk.EndByteOffset);
     }
 
     public void TruncateFrom(LogIndex index)
     {
         int keptCount = _chunks.Count;
-        while (keptCount > 0 && _chunks[keptCount - 1].First >= index)
+        while (keptCount > 0 && _chunks[keptCount - 1].FirstIndex >= index)
             keptCount--;
-        long endBytes = StartBytes;
+        long endByteOffset = StartByteOffset;
         ReleaseChunks(keptCount, _chunks.Count - keptCount);
-        if (keptCount > 0 && _chunks[^1].End > index)
+        if (keptCount > 0 && _chunks[^1].EndIndex > index)
         {
-            EntryChunk truncated = _chunks[^1];
-            _chunks[^1] = truncated.CopyPrefix((int)(index.Value - truncated.First.Value));
-            truncated.Release();
+            EntryChunk truncatedChunk = _chunks[^1];
+            _chunks[^1] = truncatedChunk.CopyPrefix((int)(index.Value - truncatedChunk.FirstIndex.Value));
+            truncatedChunk.Release();
             _lastChunk = _chunks[^1];
         }
-        End = index;
-        First = _chunks.Count == 0 ? index : _chunks[0].First;
-        EndBytes = _lastChunk?.EndBytes ?? endBytes;
+        EndIndex = index;
+        FirstIndex = _chunks.Count == 0 ? index : _chunks[0].FirstIndex;
+        EndByteOffset = _lastChunk?.EndByteOffset ?? endByteOffset;
     }
 
-    public void ResetTo(LogIndex last)
+    public void ResetTo(LogIndex lastIndex)
     {
         ReleaseChunks(0, _chunks.Count);
-        First = End = last.Next;
+        FirstIndex = EndIndex = lastIndex.Next;
     }
 
     /// <summary>Evicts whole chunks from the front until the window fits a size.</summary>
     /// <param name="bytesMax">The most bytes to keep.</param>
-    /// <param name="through">The last entry that may be evicted.</param>
-    public void Shrink(long bytesMax, LogIndex through)
+    /// <param name="throughIndex">The last entry that may be evicted.</param>
+    public void Shrink(long bytesMax, LogIndex throughIndex)
     {
         int dropCount = 0;
-        while (dropCount < _chunks.Count && EndBytes - _chunks[dropCount].StartBytes > bytesMax && _chunks[dropCount].End.Previous <= through)
+        while (dropCount < _chunks.Count && EndByteOffset - _chunks[dropCount].StartByteOffset > bytesMax
+            && _chunks[dropCount].EndIndex.Previous <= throughIndex)
             dropCount++;
         if (dropCount == 0)
             return;
         ReleaseChunks(0, dropCount);
-        First = _chunks.Count == 0 ? End : _chunks[0].First;
+        FirstIndex = _chunks.Count == 0 ? EndIndex : _chunks[0].FirstIndex;
     }
 
     /// <summary>Returns the requested entries up to the end of the first entry's chunk. Returns at least one entry.</summary>
-    public EntrySlice Slice(LogIndex first, LogIndex last, long bytesMax)
+    public EntrySlice Slice(LogIndex firstIndex, LogIndex lastIndex, long bytesMax)
     {
-        (EntryChunk chunk, int offset) = Find(first);
-        return chunk.Slice(offset, (int)Math.Min(last.Value - first.Value + 1, EntryChunk.EntriesMax), bytesMax);
+        (EntryChunk chunk, int offset) = Find(firstIndex);
+        return chunk.Slice(offset, (int)Math.Min(lastIndex.Value - firstIndex.Value + 1, EntryChunk.EntriesMax), bytesMax);
     }
 
     /// <summary>Returns an inclusive range of entries as one slice.</summary>
-    /// <param name="first">The first index.</param>
-    /// <param name="last">The last index.</param>
+    /// <param name="firstIndex">The first index.</param>
+    /// <param name="lastIndex">The last index.</param>
     /// <param name="buffer">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
-    public EntrySlice GetRange(LogIndex first, LogIndex last, ref Entry[] buffer)
+    public EntrySlice GetRange(LogIndex firstIndex, LogIndex lastIndex, ref Entry[] buffer)
     {
-        EntrySlice slice = Slice(first, last, long.MaxValue / 2);
-        int count = (int)(last.Value - first.Value + 1);
+        EntrySlice slice = Slice(firstIndex, lastIndex, long.MaxValue / 2);
+        int count = (int)(lastIndex.Value - firstIndex.Value + 1);
         if (slice.Entries.Length == count)
             return slice;
         if (buffer.Length < count)
             buffer = new Entry[count];
-        int copied = 0;
+        int copiedCount = 0;
         long bytes = 0;
         while (true)
         {
-            slice.Entries.CopyTo(buffer.AsMemory(copied));
-            copied += slice.Entries.Length;
+            slice.Entries.CopyTo(buffer.AsMemory(copiedCount));
+            copiedCount += slice.Entries.Length;
             bytes += slice.Bytes;
-            if (copied == count)
+            if (copiedCount == count)
                 return new EntrySlice(buffer.AsMemory(0, count), bytes, null);
-            slice = Slice(new LogIndex(first.Value + copied), last, long.MaxValue / 2);
+            slice = Slice(new LogIndex(firstIndex.Value + copiedCount), lastIndex, long.MaxValue / 2);
         }
     }
 
     /// <summary>
-    /// Returns the cumulative bytes through an index, on the scale of <see cref="EndBytes"/>. For an index before the window, returns the bytes at
-    /// the window's start.
+    /// Returns the cumulative bytes through an index, on the scale of <see cref="EndByteOffset"/>. For an index before the window, returns the bytes
+    /// at the window's start.
     /// </summary>
     public long BytesThrough(LogIndex index)
     {
-        if (index < First)
-            return StartBytes;
+        if (index < FirstIndex)
+            return StartByteOffset;
         (EntryChunk chunk, int offset) = Find(index);
         return chunk.BytesThrough(offset);
     }
 
     /// <summary>Checks that the chunks are contiguous and reach the end of the log.</summary>
-    public void Audit(LogTermMap terms)
+    public void CheckInvariants(LogTermMap terms)
     {
-        LogIndex next = First;
-        long bytes = _chunks.Count == 0 ? 0 : _chunks[0].StartBytes;
+        LogIndex nextIndex = FirstIndex;
+        long bytes = _chunks.Count == 0 ? 0 : _chunks[0].StartByteOffset;
         for (int i = 0; i < _chunks.Count; i++)
         {
             EntryChunk chunk = _chunks[i];
-            Invariant.Check(chunk.First == next && chunk.StartBytes == bytes);
+            Invariant.Check(chunk.FirstIndex == nextIndex && chunk.StartByteOffset == bytes);
             Invariant.Check(chunk.Count > 0 && (chunk.IsFull || chunk == _lastChunk));
-            chunk.Audit(terms);
-            (next, bytes) = (chunk.End, chunk.EndBytes);
+            chunk.CheckInvariants(terms);
+            (nextIndex, bytes) = (chunk.EndIndex, chunk.EndByteOffset);
         }
-        Invariant.Check(next == End && End == terms.Last.Next && (bytes == EndBytes || _chunks.Count == 0));
+        Invariant.Check(nextIndex == EndIndex && EndIndex == terms.LastIndex.Next && (bytes == EndByteOffset || _chunks.Count == 0));
     }
 
     private void ReleaseChunks(int start, int count)
@@ -155,19 +156,19 @@ internal sealed class EntryWindow(LogIndex last)
         _lastChunk = _chunks.Count == 0 ? null : _chunks[^1];
     }
 
-    private long StartBytes => _chunks.Count == 0 ? EndBytes : _chunks[0].StartBytes;
+    private long StartByteOffset => _chunks.Count == 0 ? EndByteOffset : _chunks[0].StartByteOffset;
 
     private (EntryChunk Chunk, int Offset) Find(LogIndex index)
     {
         Invariant.Check(Contains(index));
-        if (index >= _lastChunk!.First)
-            return (_lastChunk, (int)(index.Value - _lastChunk.First.Value));
+        if (index >= _lastChunk!.FirstIndex)
+            return (_lastChunk, (int)(index.Value - _lastChunk.FirstIndex.Value));
         (int low, int high) = (0, _chunks.Count - 1);
         while (low < high)
         {
             int middle = (low + high + 1) / 2;
-            (low, high) = _chunks[middle].First <= index ? (middle, high) : (low, middle - 1);
+            (low, high) = _chunks[middle].FirstIndex <= index ? (middle, high) : (low, middle - 1);
         }
-        return (_chunks[low], (int)(index.Value - _chunks[low].First.Value));
+        return (_chunks[low], (int)(index.Value - _chunks[low].FirstIndex.Value));
     }
 }

@@ -8,40 +8,40 @@ namespace RaftKv.Raft.Log;
 /// </summary>
 internal sealed class LogInvariantChecker
 {
-    private List<AuditedEntry> _previous = [];
-    private List<AuditedEntry> _current = [];
-    private LogPosition _committed;
+    private List<ChecksummedEntry> _previousEntries = [];
+    private List<ChecksummedEntry> _currentEntries = [];
+    private LogPosition _committedPosition;
 
     /// <param name="log">The log.</param>
-    /// <param name="commit">The last entry known to be committed.</param>
-    public void Run(RaftLog log, LogIndex commit)
+    /// <param name="commitIndex">The last entry known to be committed.</param>
+    public void Run(RaftLog log, LogIndex commitIndex)
     {
-        log.Audit();
+        log.CheckInvariants();
         // The entry that was committed at the last audit must still be in the log, unless it has been compacted.
-        Invariant.Check(log.Base.Index >= _committed.Index || log.Contains(_committed));
-        _current.Clear();
+        Invariant.Check(log.Base.Index >= _committedPosition.Index || log.Contains(_committedPosition));
+        _currentEntries.Clear();
         for (LogIndex index = log.FirstInMemory; index <= log.LastIndex; index = index.Next)
-            _current.Add(new AuditedEntry(log[index], Checksum(log[index])));
-        foreach (ref readonly AuditedEntry previous in CollectionsMarshal.AsSpan(_previous))
+            _currentEntries.Add(new ChecksummedEntry(log[index], Checksum(log[index])));
+        foreach (ref readonly ChecksummedEntry previous in CollectionsMarshal.AsSpan(_previousEntries))
             CheckUnchanged(previous, log.FirstInMemory);
-        (_previous, _current) = (_current, _previous);
-        if (log.TermAt(commit) is { } term)
-            _committed = new LogPosition(term, commit);
+        (_previousEntries, _currentEntries) = (_currentEntries, _previousEntries);
+        if (log.TermAt(commitIndex) is { } term)
+            _committedPosition = new LogPosition(term, commitIndex);
     }
 
-    private void CheckUnchanged(in AuditedEntry previous, LogIndex first)
+    private void CheckUnchanged(in ChecksummedEntry previous, LogIndex first)
     {
         long offset = previous.Entry.Index.Value - first.Value;
-        if (offset < 0 || offset >= _current.Count)
+        if (offset < 0 || offset >= _currentEntries.Count)
             return;
-        AuditedEntry current = _current[(int)offset];
+        ChecksummedEntry current = _currentEntries[(int)offset];
         bool isPayloadUnchanged = current.Entry != previous.Entry || current.Checksum == previous.Checksum;
         Invariant.Check(isPayloadUnchanged);
-        bool committedEntryStays = previous.Entry.Index > _committed.Index || current.Entry.Position == previous.Entry.Position;
-        Invariant.Check(committedEntryStays);
+        bool isCommittedEntryPreserved = previous.Entry.Index > _committedPosition.Index || current.Entry.Position == previous.Entry.Position;
+        Invariant.Check(isCommittedEntryPreserved);
     }
 
     private static uint Checksum(Entry entry) => Crc32C.Compute((uint)entry.Kind, entry.Payload.Span);
 
-    private readonly record struct AuditedEntry(Entry Entry, uint Checksum);
+    private readonly record struct ChecksummedEntry(Entry Entry, uint Checksum);
 }

@@ -9,24 +9,24 @@ internal sealed class LogTermMap
     public LogTermMap(LogPosition @base, IReadOnlyList<LogPosition> starts, LogIndex last)
     {
         Base = @base;
-        Last = last;
+        LastIndex = last;
         _termStarts.AddRange(starts);
-        Audit();
+        CheckInvariants();
     }
 
     /// <summary>The position before the first entry.</summary>
     public LogPosition Base { get; private set; }
 
-    public LogIndex Last { get; private set; }
+    public LogIndex LastIndex { get; private set; }
 
     public Term LastTerm => _termStarts.Count == 0 ? Base.Term : _termStarts[^1].Term;
 
-    public LogPosition LastPosition => new(LastTerm, Last);
+    public LogPosition LastPosition => new(LastTerm, LastIndex);
 
     /// <summary>The term of an entry or of the base; null outside of the log.</summary>
     public Term? TermAt(LogIndex index)
     {
-        if (index > Last || index < Base.Index)
+        if (index > LastIndex || index < Base.Index)
             return null;
         if (index == Base.Index)
             return Base.Term;
@@ -37,19 +37,19 @@ internal sealed class LogTermMap
 
     public void Append(LogPosition position)
     {
-        Invariant.Check(position.Index == Last.Next);
+        Invariant.Check(position.Index == LastIndex.Next);
         Invariant.Check(position.Term >= LastTerm);
         if (_termStarts.Count == 0 || position.Term > LastTerm)
             _termStarts.Add(position);
-        Last = position.Index;
+        LastIndex = position.Index;
     }
 
     public void TruncateFrom(LogIndex index)
     {
-        Invariant.Check(index > Base.Index && index <= Last);
+        Invariant.Check(index > Base.Index && index <= LastIndex);
         while (_termStarts.Count > 0 && _termStarts[^1].Index >= index)
             _termStarts.RemoveAt(_termStarts.Count - 1);
-        Last = index.Previous;
+        LastIndex = index.Previous;
     }
 
     public void CompactTo(LogPosition newBase)
@@ -57,8 +57,8 @@ internal sealed class LogTermMap
         Invariant.Check(Contains(newBase));
         while (_termStarts.Count > 0 && _termStarts[0].Index <= newBase.Index)
         {
-            bool runContinues = newBase.Index < (_termStarts.Count > 1 ? _termStarts[1].Index.Previous : Last);
-            if (runContinues)
+            bool termContinuesAfterBase = newBase.Index < (_termStarts.Count > 1 ? _termStarts[1].Index.Previous : LastIndex);
+            if (termContinuesAfterBase)
             {
                 _termStarts[0] = new LogPosition(_termStarts[0].Term, newBase.Index.Next);
                 break;
@@ -72,7 +72,7 @@ internal sealed class LogTermMap
     {
         _termStarts.Clear();
         Base = newBase;
-        Last = newBase.Index;
+        LastIndex = newBase.Index;
     }
 
     /// <summary>
@@ -82,27 +82,27 @@ internal sealed class LogTermMap
     /// <remarks>The entries after it can be skipped, because their terms are too high to occur at those indexes in the other log.</remarks>
     public LogPosition LastPossibleMatch(LogPosition limit)
     {
-        LogIndex end = LogIndex.Min(limit.Index, Last);
+        LogIndex end = LogIndex.Min(limit.Index, LastIndex);
         for (int i = _termStarts.Count - 1; i >= 0; i--)
         {
-            LogPosition start = _termStarts[i];
-            if (start.Index > end)
+            LogPosition termStart = _termStarts[i];
+            if (termStart.Index > end)
                 continue;
-            if (start.Term <= limit.Term)
-                return new LogPosition(start.Term, end);
-            end = start.Index.Previous;
+            if (termStart.Term <= limit.Term)
+                return new LogPosition(termStart.Term, end);
+            end = termStart.Index.Previous;
         }
         return Base;
     }
 
     /// <summary>Checks that the runs start right after the base, ascend by index and term, and lie within the log.</summary>
-    public void Audit()
+    public void CheckInvariants()
     {
-        Invariant.Check(Last >= Base.Index && (_termStarts.Count > 0) == (Last > Base.Index));
+        Invariant.Check(LastIndex >= Base.Index && (_termStarts.Count > 0) == (LastIndex > Base.Index));
         Invariant.Check(_termStarts.Count == 0 || (_termStarts[0].Index == Base.Index.Next && _termStarts[0].Term >= Base.Term));
         for (int i = 1; i < _termStarts.Count; i++)
             Invariant.Check(_termStarts[i].Index > _termStarts[i - 1].Index && _termStarts[i].Term > _termStarts[i - 1].Term);
-        Invariant.Check(_termStarts.Count == 0 || _termStarts[^1].Index <= Last);
+        Invariant.Check(_termStarts.Count == 0 || _termStarts[^1].Index <= LastIndex);
     }
 
     private int FindTermStart(LogIndex index)

@@ -5,7 +5,7 @@ internal sealed class RaftLog
 {
     private readonly LogTermMap _terms;
     private readonly EntryWindow _window;
-    private readonly List<PendingWrite> _writes = [];
+    private readonly List<PendingWrite> _pendingWrites = [];
     private LogIndex _submittedIndex;
 
     // The cumulative bytes through the commit index. It lags if the committed entry was evicted before it was committed.
@@ -23,30 +23,30 @@ internal sealed class RaftLog
 
     public LogPosition Last => _terms.LastPosition;
 
-    public LogIndex LastIndex => _terms.Last;
+    public LogIndex LastIndex => _terms.LastIndex;
 
     /// <summary>The last index up to which the disk is known to match this log.</summary>
     public LogIndex DurableIndex { get; private set; }
 
     /// <summary>The first entry in memory.</summary>
-    public LogIndex FirstInMemory => _window.First;
+    public LogIndex FirstInMemory => _window.FirstIndex;
 
-    public bool HasUnwritten => _submittedIndex < LastIndex;
+    public bool HasUnwrittenEntries => _submittedIndex < LastIndex;
 
     /// <summary>Whether a batch is being written to the disk.</summary>
-    public bool IsWriting => _writes.Count > 0;
+    public bool IsWriting => _pendingWrites.Count > 0;
 
     /// <summary>Bytes of the entries in memory.</summary>
     public long BytesInMemory => _window.Bytes;
 
     /// <summary>Bytes of the entries that are not known to be on the disk. They are all in memory.</summary>
-    public long UnwrittenBytes => _window.EndBytes - _window.BytesThrough(DurableIndex);
+    public long UnwrittenBytes => _window.EndByteOffset - _window.BytesThrough(DurableIndex);
 
     /// <summary>
     /// The bytes of uncommitted entries appended since startup. An entry that is committed after its eviction still counts, until an entry in memory
     /// is committed.
     /// </summary>
-    public long UncommittedBytes => _window.EndBytes - _committedBytes;
+    public long UncommittedBytes => _window.EndByteOffset - _committedBytes;
 
     public Term? TermAt(LogIndex index) => _terms.TermAt(index);
 
@@ -54,7 +54,7 @@ internal sealed class RaftLog
 
     public LogPosition LastPossibleMatch(LogPosition limit) => _terms.LastPossibleMatch(limit);
 
-    public bool InWindow(LogIndex index) => _window.Contains(index);
+    public bool IsInMemory(LogIndex index) => _window.Contains(index);
 
     public Entry this[LogIndex index] => _window[index];
 
@@ -72,15 +72,15 @@ internal sealed class RaftLog
     public void TruncateFrom(LogIndex index)
     {
         _terms.TruncateFrom(index);
-        if (index >= _window.First)
+        if (index >= _window.FirstIndex)
             _window.TruncateFrom(index);
         else
             _window.ResetTo(index.Previous);
-        _committedBytes = Math.Min(_committedBytes, _window.EndBytes);
+        _committedBytes = Math.Min(_committedBytes, _window.EndByteOffset);
         _submittedIndex = LogIndex.Min(_submittedIndex, index.Previous);
         DurableIndex = LogIndex.Min(DurableIndex, index.Previous);
-        for (int i = 0; i < _writes.Count; i++)
-            _writes[i] = _writes[i] with { Last = LogIndex.Min(_writes[i].Last, index.Previous) };
+        for (int i = 0; i < _pendingWrites.Count; i++)
+            _pendingWrites[i] = _pendingWrites[i] with { LastIndex = LogIndex.Min(_pendingWrites[i].LastIndex, index.Previous) };
     }
 
     /// <summary>Returns the entries that are not in any batch yet, and records them under a batch number.</summary>
@@ -88,27 +88,27 @@ internal sealed class RaftLog
     /// <param name="buffer">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
     public EntrySlice TakeUnwritten(long readyNumber, ref Entry[] buffer)
     {
-        if (!HasUnwritten)
+        if (!HasUnwrittenEntries)
             return default;
         EntrySlice entries = _window.GetRange(_submittedIndex.Next, LastIndex, ref buffer);
         _submittedIndex = LastIndex;
-        _writes.Add(new PendingWrite(readyNumber, LastIndex));
+        _pendingWrites.Add(new PendingWrite(readyNumber, LastIndex));
         return entries;
     }
 
     /// <summary>Records that batches up to a number are durable. Returns true if <see cref="DurableIndex"/> advanced.</summary>
     public bool OnPersisted(long readyNumber)
     {
-        LogIndex before = DurableIndex;
+        LogIndex previousDurableIndex = DurableIndex;
         int completedCount = 0;
-        while (completedCount < _writes.Count && _writes[completedCount].ReadyNumber <= readyNumber)
-            DurableIndex = LogIndex.Max(DurableIndex, _writes[completedCount++].Last);
-        if (completedCount == _writes.Count)
-            _writes.Clear();
+        while (completedCount < _pendingWrites.Count && _pendingWrites[completedCount].ReadyNumber <= readyNumber)
+            DurableIndex = LogIndex.Max(DurableIndex, _pendingWrites[completedCount++].LastIndex);
+        if (completedCount == _pendingWrites.Count)
+            _pendingWrites.Clear();
         else
-            _writes.RemoveRange(0, completedCount);
+            _pendingWrites.RemoveRange(0, completedCount);
         Invariant.Check(DurableIndex <= LastIndex);
-        return DurableIndex > before;
+        return DurableIndex > previousDurableIndex;
     }
 
     public EntrySlice Slice(LogIndex first, LogIndex last, long bytesMax) => _window.Slice(first, last, bytesMax);
@@ -117,18 +117,18 @@ internal sealed class RaftLog
     public void OnCommitted(LogIndex index)
     {
         if (index == LastIndex)
-            _committedBytes = _window.EndBytes;
+            _committedBytes = _window.EndByteOffset;
         else if (_window.Contains(index))
             _committedBytes = _window.BytesThrough(index);
     }
 
     /// <summary>Evicts durable entries, oldest first, until the window fits a size.</summary>
     /// <param name="bytesMax">The most bytes to keep in memory.</param>
-    /// <param name="through">The last entry that may be evicted.</param>
-    public void ShrinkWindow(long bytesMax, LogIndex through)
+    /// <param name="throughIndex">The last entry that may be evicted.</param>
+    public void ShrinkWindow(long bytesMax, LogIndex throughIndex)
     {
         if (_window.Bytes > bytesMax)
-            _window.Shrink(bytesMax, LogIndex.Min(DurableIndex, through));
+            _window.Shrink(bytesMax, LogIndex.Min(DurableIndex, throughIndex));
     }
 
     /// <summary>Sets the target size of the window.</summary>
@@ -144,28 +144,29 @@ internal sealed class RaftLog
         _terms.CompactTo(newBase);
         _submittedIndex = newBase.Index;
         DurableIndex = newBase.Index;
-        _writes.Clear();
+        _pendingWrites.Clear();
     }
 
     public void ResetTo(LogPosition newBase)
     {
         _terms.ResetTo(newBase);
         _window.ResetTo(newBase.Index);
-        _committedBytes = _window.EndBytes;
+        _committedBytes = _window.EndByteOffset;
         _submittedIndex = newBase.Index;
         DurableIndex = newBase.Index;
-        _writes.Clear();
+        _pendingWrites.Clear();
     }
 
     /// <summary>Checks that the terms, the entries and the writes in flight are consistent.</summary>
-    public void Audit()
+    public void CheckInvariants()
     {
-        _terms.Audit();
-        _window.Audit(_terms);
+        _terms.CheckInvariants();
+        _window.CheckInvariants(_terms);
         Invariant.Check(DurableIndex <= _submittedIndex && _submittedIndex <= LastIndex);
-        for (int i = 0; i < _writes.Count; i++)
-            Invariant.Check(_writes[i].Last <= _submittedIndex && (i == 0 || _writes[i].ReadyNumber > _writes[i - 1].ReadyNumber));
+        for (int i = 0; i < _pendingWrites.Count; i++)
+            Invariant.Check(
+                _pendingWrites[i].LastIndex <= _submittedIndex && (i == 0 || _pendingWrites[i].ReadyNumber > _pendingWrites[i - 1].ReadyNumber));
     }
 
-    private readonly record struct PendingWrite(long ReadyNumber, LogIndex Last);
+    private readonly record struct PendingWrite(long ReadyNumber, LogIndex LastIndex);
 }

@@ -15,7 +15,7 @@ public sealed class Configuration : IEquatable<Configuration>
     private readonly NodeId[] _votersOutgoing;
     private readonly NodeId[] _learners;
     private readonly NodeId[] _learnersNext;
-    private readonly NodeId[] _joining;
+    private readonly NodeId[] _joiningMembers;
     private readonly NodeId[] _witnesses;
     private readonly MemberIncarnation[] _incarnations;
     private readonly MemberAddress[] _addresses;
@@ -48,7 +48,7 @@ public sealed class Configuration : IEquatable<Configuration>
         _votersOutgoing = Sorted(votersOutgoing);
         _learners = Sorted(learners);
         _learnersNext = Sorted(learnersNext);
-        _joining = Sorted(joining);
+        _joiningMembers = Sorted(joining);
         _witnesses = Sorted(witnesses);
         _incarnations = incarnations.ToArray();
         Array.Sort(_incarnations, (left, right) => left.Node.CompareTo(right.Node));
@@ -78,7 +78,7 @@ public sealed class Configuration : IEquatable<Configuration>
     public ReadOnlySpan<NodeId> LearnersNext => _learnersNext;
 
     /// <summary>Learners that become voters once they have caught up, ascending.</summary>
-    public ReadOnlySpan<NodeId> Joining => _joining;
+    public ReadOnlySpan<NodeId> Joining => _joiningMembers;
 
     /// <summary>
     /// The witnesses, including those that are still joining, in ascending order. A witness stores terms, votes and log positions but no payloads,
@@ -158,8 +158,8 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>Whether a sender's disk identity matches the recorded identity. Also true if either is unknown.</summary>
     public bool Admits(NodeId node, long incarnation)
     {
-        long admitted = IncarnationOf(node);
-        return admitted == 0 || incarnation == 0 || admitted == incarnation;
+        long admittedIncarnation = IncarnationOf(node);
+        return admittedIncarnation == 0 || incarnation == 0 || admittedIncarnation == incarnation;
     }
 
     /// <summary>Whether a member receives the log.</summary>
@@ -168,10 +168,10 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>Returns all voters and learners, in ascending order and without duplicates.</summary>
     public NodeId[] Members()
     {
-        SortedSet<NodeId> all = [.. _voters];
-        all.UnionWith(_votersOutgoing);
-        all.UnionWith(_learners);
-        return [.. all];
+        SortedSet<NodeId> allMembers = [.. _voters];
+        allMembers.UnionWith(_votersOutgoing);
+        allMembers.UnionWith(_learners);
+        return [.. allMembers];
     }
 
     /// <summary>Reads the text form.</summary>
@@ -193,8 +193,8 @@ public sealed class Configuration : IEquatable<Configuration>
             AppendSet(text.Append(" learners="), _learners);
         if (_learnersNext.Length > 0)
             AppendSet(text.Append(" learners_next="), _learnersNext);
-        if (_joining.Length > 0)
-            AppendSet(text.Append(" joining="), _joining);
+        if (_joiningMembers.Length > 0)
+            AppendSet(text.Append(" joining="), _joiningMembers);
         if (_witnesses.Length > 0)
             AppendSet(text.Append(" witnesses="), _witnesses);
         if (_incarnations.Length > 0)
@@ -231,7 +231,7 @@ public sealed class Configuration : IEquatable<Configuration>
     public override int GetHashCode()
     {
         long hash = AutoLeave ? 7 : 3;
-        foreach (NodeId[] set in Sets)
+        foreach (NodeId[] set in MemberSets)
         {
             foreach (NodeId node in set)
                 hash = unchecked((hash ^ node.Value) * 0x100000001B3);
@@ -240,13 +240,13 @@ public sealed class Configuration : IEquatable<Configuration>
         return (int)(hash ^ (hash >> 32));
     }
 
-    private NodeId[][] Sets => [_voters, _votersOutgoing, _learners, _learnersNext, _joining, _witnesses];
+    private NodeId[][] MemberSets => [_voters, _votersOutgoing, _learners, _learnersNext, _joiningMembers, _witnesses];
 
     private string? FindContradiction() => ContradictionInSets() ?? ContradictionBetweenSets();
 
     private string? ContradictionInSets()
     {
-        foreach (NodeId[] set in Sets)
+        foreach (NodeId[] set in MemberSets)
         {
             if (set.Length > 0 && set[0].Value < 1)
                 return "A member's ID must be at least 1.";
@@ -282,19 +282,19 @@ public sealed class Configuration : IEquatable<Configuration>
             if (IsVoter(learner))
                 return $"Member {learner} cannot be both a voter and a learner.";
         }
-        foreach (NodeId next in _learnersNext)
+        foreach (NodeId nextLearner in _learnersNext)
         {
-            if (!Contains(_votersOutgoing, next) || Contains(_voters, next))
-                return $"Member {next} can become a learner only if it is an outgoing voter and not an incoming one.";
+            if (!Contains(_votersOutgoing, nextLearner) || Contains(_voters, nextLearner))
+                return $"Member {nextLearner} can become a learner only if it is an outgoing voter and not an incoming one.";
         }
-        foreach (NodeId joining in _joining)
+        foreach (NodeId joiningMember in _joiningMembers)
         {
-            if (!Contains(_learners, joining))
-                return $"Member {joining} is marked as joining, but is not a learner.";
+            if (!Contains(_learners, joiningMember))
+                return $"Member {joiningMember} is marked as joining, but is not a learner.";
         }
         foreach (NodeId witness in _witnesses)
         {
-            if (!IsVoter(witness) && !Contains(_joining, witness))
+            if (!IsVoter(witness) && !Contains(_joiningMembers, witness))
                 return $"Member {witness} can be a witness only if it is a voter or about to become one.";
         }
         if (_voters.Length > 0 && _voters.All(voter => Contains(_witnesses, voter)))
@@ -304,12 +304,12 @@ public sealed class Configuration : IEquatable<Configuration>
 
     private static NodeId[] Sorted(ReadOnlySpan<NodeId> nodes)
     {
-        NodeId[] sorted = nodes.ToArray();
-        Array.Sort(sorted);
-        return sorted;
+        NodeId[] sortedNodes = nodes.ToArray();
+        Array.Sort(sortedNodes);
+        return sortedNodes;
     }
 
-    private static bool Contains(NodeId[] sorted, NodeId node) => sorted.AsSpan().Contains(node);
+    private static bool Contains(NodeId[] sortedNodes, NodeId node) => sortedNodes.AsSpan().Contains(node);
 
     private static void AppendSet(StringBuilder text, NodeId[] set)
     {

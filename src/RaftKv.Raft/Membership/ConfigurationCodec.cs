@@ -49,27 +49,27 @@ public static class ConfigurationCodec
         bool hasChanged = version == VersionWithIdentity && configuration.HasChanged;
         bytes[0] = version;
         bytes[1] = (byte)((configuration.AutoLeave ? AutoLeaveFlag : 0) | (hasChanged ? ChangedFlag : 0));
-        Span<byte> rest = bytes.AsSpan(2);
+        Span<byte> remainingBytes = bytes.AsSpan(2);
         if (version != Version)
         {
-            WriteCount(ref rest, configuration.Format.Library);
-            WriteCount(ref rest, configuration.Format.Machine);
+            WriteCount(ref remainingBytes, configuration.Format.Library);
+            WriteCount(ref remainingBytes, configuration.Format.Machine);
         }
         if (version == VersionWithIdentity)
-            WriteNumber(ref rest, configuration.Identity);
-        WriteSet(ref rest, configuration.Voters);
-        WriteSet(ref rest, configuration.VotersOutgoing);
-        WriteSet(ref rest, configuration.Learners);
-        WriteSet(ref rest, configuration.LearnersNext);
-        WriteSet(ref rest, configuration.Joining);
-        WriteSet(ref rest, configuration.Witnesses);
-        WriteCount(ref rest, incarnationCount);
+            WriteNumber(ref remainingBytes, configuration.Identity);
+        WriteSet(ref remainingBytes, configuration.Voters);
+        WriteSet(ref remainingBytes, configuration.VotersOutgoing);
+        WriteSet(ref remainingBytes, configuration.Learners);
+        WriteSet(ref remainingBytes, configuration.LearnersNext);
+        WriteSet(ref remainingBytes, configuration.Joining);
+        WriteSet(ref remainingBytes, configuration.Witnesses);
+        WriteCount(ref remainingBytes, incarnationCount);
         foreach (MemberIncarnation incarnation in configuration.Incarnations)
         {
-            WriteNumber(ref rest, incarnation.Node.Value);
-            WriteNumber(ref rest, incarnation.Incarnation);
+            WriteNumber(ref remainingBytes, incarnation.Node.Value);
+            WriteNumber(ref remainingBytes, incarnation.Incarnation);
         }
-        WriteAddresses(ref rest, configuration.Addresses);
+        WriteAddresses(ref remainingBytes, configuration.Addresses);
         return bytes;
     }
 
@@ -83,29 +83,30 @@ public static class ConfigurationCodec
         if (flags > (version == VersionWithIdentity ? AutoLeaveFlag | ChangedFlag : AutoLeaveFlag))
             return false;
         bool autoLeave = (flags & AutoLeaveFlag) != 0;
-        ReadOnlySpan<byte> rest = bytes[2..];
+        ReadOnlySpan<byte> remainingBytes = bytes[2..];
         LogFormat format = LogFormat.First;
-        if (version != Version && !TryReadFormat(ref rest, out format))
+        if (version != Version && !TryReadFormat(ref remainingBytes, out format))
             return false;
-        long identity = 0;
-        if (version == VersionWithIdentity && !TryReadIdentity(ref rest, format, out identity))
+        long groupIdentity = 0;
+        if (version == VersionWithIdentity && !TryReadIdentity(ref remainingBytes, format, out groupIdentity))
             return false;
-        NodeId[][] sets = new NodeId[MemberSetCount][];
+        NodeId[][] memberSets = new NodeId[MemberSetCount][];
         for (int i = 0; i < MemberSetCount; i++)
         {
-            if (!TryReadSet(ref rest, out sets[i]))
+            if (!TryReadSet(ref remainingBytes, out memberSets[i]))
                 return false;
         }
-        if (!TryReadIncarnations(ref rest, out MemberIncarnation[] incarnations))
+        if (!TryReadIncarnations(ref remainingBytes, out MemberIncarnation[] incarnations))
             return false;
-        if (!TryReadAddresses(ref rest, out MemberAddress[] addresses) || !rest.IsEmpty)
+        if (!TryReadAddresses(ref remainingBytes, out MemberAddress[] addresses) || !remainingBytes.IsEmpty)
             return false;
         try
         {
             configuration =
-                new Configuration(sets[0], sets[1], sets[2], sets[3], autoLeave, sets[4], sets[5], incarnations, addresses, format)
+                new Configuration(memberSets[0], memberSets[1], memberSets[2], memberSets[3], autoLeave, memberSets[4], memberSets[5], incarnations,
+                    addresses, format)
                 {
-                    Identity = identity,
+                    Identity = groupIdentity,
                     HasChanged = (flags & ChangedFlag) != 0,
                 };
             return true;
@@ -117,25 +118,25 @@ public static class ConfigurationCodec
     }
 
     // Reads the format. An explicit first format is invalid, because that format is encoded by omitting it.
-    private static bool TryReadFormat(ref ReadOnlySpan<byte> rest, out LogFormat format)
+    private static bool TryReadFormat(ref ReadOnlySpan<byte> remainingBytes, out LogFormat format)
     {
         format = default;
-        if (rest.Length < FormatBytes)
+        if (remainingBytes.Length < FormatBytes)
             return false;
         format = new LogFormat(
-            BinaryPrimitives.ReadUInt16LittleEndian(rest), BinaryPrimitives.ReadUInt16LittleEndian(rest[sizeof(ushort)..]));
-        rest = rest[FormatBytes..];
+            BinaryPrimitives.ReadUInt16LittleEndian(remainingBytes), BinaryPrimitives.ReadUInt16LittleEndian(remainingBytes[sizeof(ushort)..]));
+        remainingBytes = remainingBytes[FormatBytes..];
         return format.IsValid && format != LogFormat.First;
     }
 
     // Reads the identity, which is invalid in formats before <see cref="IdentityFormat"/>.
-    private static bool TryReadIdentity(ref ReadOnlySpan<byte> rest, LogFormat format, out long identity)
+    private static bool TryReadIdentity(ref ReadOnlySpan<byte> remainingBytes, LogFormat format, out long groupIdentity)
     {
-        identity = 0;
-        if (rest.Length < sizeof(long) || format.Library < IdentityFormat)
+        groupIdentity = 0;
+        if (remainingBytes.Length < sizeof(long) || format.Library < IdentityFormat)
             return false;
-        identity = ReadNumber(ref rest);
-        return identity != 0;
+        groupIdentity = ReadNumber(ref remainingBytes);
+        return groupIdentity != 0;
     }
 
     private static int AddressBytes(Configuration configuration)
@@ -146,105 +147,105 @@ public static class ConfigurationCodec
         return bytes;
     }
 
-    private static void WriteAddresses(ref Span<byte> rest, ReadOnlySpan<MemberAddress> addresses)
+    private static void WriteAddresses(ref Span<byte> remainingBytes, ReadOnlySpan<MemberAddress> addresses)
     {
         if (addresses.IsEmpty)
             return;
-        WriteCount(ref rest, addresses.Length);
+        WriteCount(ref remainingBytes, addresses.Length);
         foreach (MemberAddress address in addresses)
         {
-            WriteNumber(ref rest, address.Node.Value);
-            rest[0] = checked((byte)address.Address.Length);
-            Encoding.ASCII.GetBytes(address.Address, rest[1..]);
-            rest = rest[(1 + address.Address.Length)..];
+            WriteNumber(ref remainingBytes, address.Node.Value);
+            remainingBytes[0] = checked((byte)address.Address.Length);
+            Encoding.ASCII.GetBytes(address.Address, remainingBytes[1..]);
+            remainingBytes = remainingBytes[(1 + address.Address.Length)..];
         }
     }
 
-    private static bool TryReadAddresses(ref ReadOnlySpan<byte> rest, out MemberAddress[] addresses)
+    private static bool TryReadAddresses(ref ReadOnlySpan<byte> remainingBytes, out MemberAddress[] addresses)
     {
         addresses = [];
-        if (rest.IsEmpty)
+        if (remainingBytes.IsEmpty)
             return true;
-        if (!TryReadCount(ref rest, sizeof(long) + 1, out int count) || count == 0)
+        if (!TryReadCount(ref remainingBytes, sizeof(long) + 1, out int count) || count == 0)
             return false;
         addresses = new MemberAddress[count];
         for (int i = 0; i < count; i++)
         {
-            if (rest.Length < sizeof(long) + 1)
+            if (remainingBytes.Length < sizeof(long) + 1)
                 return false;
-            NodeId node = new(ReadNumber(ref rest));
-            int length = rest[0];
-            if (rest.Length <= length || !Ascii.IsValid(rest.Slice(1, length)) || (i > 0 && node <= addresses[i - 1].Node))
+            NodeId node = new(ReadNumber(ref remainingBytes));
+            int length = remainingBytes[0];
+            if (remainingBytes.Length <= length || !Ascii.IsValid(remainingBytes.Slice(1, length)) || (i > 0 && node <= addresses[i - 1].Node))
                 return false;
-            addresses[i] = new MemberAddress(node, Encoding.ASCII.GetString(rest.Slice(1, length)));
-            rest = rest[(1 + length)..];
+            addresses[i] = new MemberAddress(node, Encoding.ASCII.GetString(remainingBytes.Slice(1, length)));
+            remainingBytes = remainingBytes[(1 + length)..];
         }
         return true;
     }
 
-    private static void WriteSet(ref Span<byte> rest, ReadOnlySpan<NodeId> set)
+    private static void WriteSet(ref Span<byte> remainingBytes, ReadOnlySpan<NodeId> set)
     {
-        WriteCount(ref rest, set.Length);
+        WriteCount(ref remainingBytes, set.Length);
         foreach (NodeId node in set)
-            WriteNumber(ref rest, node.Value);
+            WriteNumber(ref remainingBytes, node.Value);
     }
 
-    private static void WriteCount(ref Span<byte> rest, int count)
+    private static void WriteCount(ref Span<byte> remainingBytes, int count)
     {
-        BinaryPrimitives.WriteUInt16LittleEndian(rest, checked((ushort)count));
-        rest = rest[sizeof(ushort)..];
+        BinaryPrimitives.WriteUInt16LittleEndian(remainingBytes, checked((ushort)count));
+        remainingBytes = remainingBytes[sizeof(ushort)..];
     }
 
-    private static void WriteNumber(ref Span<byte> rest, long number)
+    private static void WriteNumber(ref Span<byte> remainingBytes, long number)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(rest, number);
-        rest = rest[sizeof(long)..];
+        BinaryPrimitives.WriteInt64LittleEndian(remainingBytes, number);
+        remainingBytes = remainingBytes[sizeof(long)..];
     }
 
-    private static bool TryReadSet(ref ReadOnlySpan<byte> rest, out NodeId[] set)
+    private static bool TryReadSet(ref ReadOnlySpan<byte> remainingBytes, out NodeId[] set)
     {
         set = [];
-        if (!TryReadCount(ref rest, sizeof(long), out int count))
+        if (!TryReadCount(ref remainingBytes, sizeof(long), out int count))
             return false;
         set = new NodeId[count];
         for (int i = 0; i < count; i++)
         {
-            set[i] = new NodeId(ReadNumber(ref rest));
+            set[i] = new NodeId(ReadNumber(ref remainingBytes));
             if (i > 0 && set[i] <= set[i - 1])
                 return false;
         }
         return true;
     }
 
-    private static bool TryReadIncarnations(ref ReadOnlySpan<byte> rest, out MemberIncarnation[] incarnations)
+    private static bool TryReadIncarnations(ref ReadOnlySpan<byte> remainingBytes, out MemberIncarnation[] incarnations)
     {
         incarnations = [];
-        if (!TryReadCount(ref rest, IncarnationBytes, out int count))
+        if (!TryReadCount(ref remainingBytes, IncarnationBytes, out int count))
             return false;
         incarnations = new MemberIncarnation[count];
         for (int i = 0; i < count; i++)
         {
-            incarnations[i] = new MemberIncarnation(new NodeId(ReadNumber(ref rest)), ReadNumber(ref rest));
+            incarnations[i] = new MemberIncarnation(new NodeId(ReadNumber(ref remainingBytes)), ReadNumber(ref remainingBytes));
             if (i > 0 && incarnations[i].Node <= incarnations[i - 1].Node)
                 return false;
         }
         return true;
     }
 
-    private static bool TryReadCount(ref ReadOnlySpan<byte> rest, int itemBytes, out int count)
+    private static bool TryReadCount(ref ReadOnlySpan<byte> remainingBytes, int itemBytes, out int count)
     {
         count = 0;
-        if (rest.Length < sizeof(ushort))
+        if (remainingBytes.Length < sizeof(ushort))
             return false;
-        count = BinaryPrimitives.ReadUInt16LittleEndian(rest);
-        rest = rest[sizeof(ushort)..];
-        return rest.Length >= count * itemBytes;
+        count = BinaryPrimitives.ReadUInt16LittleEndian(remainingBytes);
+        remainingBytes = remainingBytes[sizeof(ushort)..];
+        return remainingBytes.Length >= count * itemBytes;
     }
 
-    private static long ReadNumber(ref ReadOnlySpan<byte> rest)
+    private static long ReadNumber(ref ReadOnlySpan<byte> remainingBytes)
     {
-        long number = BinaryPrimitives.ReadInt64LittleEndian(rest);
-        rest = rest[sizeof(long)..];
+        long number = BinaryPrimitives.ReadInt64LittleEndian(remainingBytes);
+        remainingBytes = remainingBytes[sizeof(long)..];
         return number;
     }
 }

@@ -9,51 +9,51 @@ internal static class ConfigurationParser
 
     public static Configuration Parse(string text)
     {
-        NodeId[] voters = [], outgoing = [], learners = [], learnersNext = [], joining = [], witnesses = [];
+        NodeId[] voters = [], outgoingVoters = [], learners = [], learnersNext = [], joining = [], witnesses = [];
         MemberIncarnation[] incarnations = [];
         MemberAddress[] addresses = [];
         LogFormat format = default;
         bool autoLeave = false, hasChanged = false;
-        long identity = 0;
-        ReadOnlySpan<char> rest = text.AsSpan().Trim();
-        while (!rest.IsEmpty)
+        long groupIdentity = 0;
+        ReadOnlySpan<char> remainingText = text.AsSpan().Trim();
+        while (!remainingText.IsEmpty)
         {
-            if (TryTake(ref rest, "voters="))
+            if (TryTake(ref remainingText, "voters="))
             {
-                voters = TakeSet(ref rest);
-                if (TryTake(ref rest, "&&"))
-                    outgoing = TakeSet(ref rest);
+                voters = TakeSet(ref remainingText);
+                if (TryTake(ref remainingText, "&&"))
+                    outgoingVoters = TakeSet(ref remainingText);
             }
-            else if (TryTake(ref rest, "learners="))
-                learners = TakeSet(ref rest);
-            else if (TryTake(ref rest, "learners_next="))
-                learnersNext = TakeSet(ref rest);
-            else if (TryTake(ref rest, "joining="))
-                joining = TakeSet(ref rest);
-            else if (TryTake(ref rest, "witnesses="))
-                witnesses = TakeSet(ref rest);
-            else if (TryTake(ref rest, "incarnations="))
-                incarnations = TakeItems(ref rest, ParseIncarnation);
-            else if (TryTake(ref rest, "addresses="))
-                addresses = TakeItems(ref rest, ParseAddress);
-            else if (TryTake(ref rest, "format="))
-                format = TakeFormat(ref rest);
-            else if (TryTake(ref rest, "identity="))
-                identity = ParseNumber(TakeWord(ref rest), NumberStyles.AllowLeadingSign);
-            else if (TryTake(ref rest, "changed"))
+            else if (TryTake(ref remainingText, "learners="))
+                learners = TakeSet(ref remainingText);
+            else if (TryTake(ref remainingText, "learners_next="))
+                learnersNext = TakeSet(ref remainingText);
+            else if (TryTake(ref remainingText, "joining="))
+                joining = TakeSet(ref remainingText);
+            else if (TryTake(ref remainingText, "witnesses="))
+                witnesses = TakeSet(ref remainingText);
+            else if (TryTake(ref remainingText, "incarnations="))
+                incarnations = TakeItems(ref remainingText, ParseIncarnation);
+            else if (TryTake(ref remainingText, "addresses="))
+                addresses = TakeItems(ref remainingText, ParseAddress);
+            else if (TryTake(ref remainingText, "format="))
+                format = TakeFormat(ref remainingText);
+            else if (TryTake(ref remainingText, "identity="))
+                groupIdentity = ParseNumber(TakeWord(ref remainingText), NumberStyles.AllowLeadingSign);
+            else if (TryTake(ref remainingText, "changed"))
                 hasChanged = true;
-            else if (TryTake(ref rest, "autoleave"))
+            else if (TryTake(ref remainingText, "autoleave"))
                 autoLeave = true;
             else
-                throw new FormatException($"The configuration text is invalid at '{rest}'.");
-            rest = rest.TrimStart();
+                throw new FormatException($"The configuration text is invalid at '{remainingText}'.");
+            remainingText = remainingText.TrimStart();
         }
         try
         {
             return new Configuration(
-                voters, outgoing, learners, learnersNext, autoLeave, joining, witnesses, incarnations, addresses, format)
+                voters, outgoingVoters, learners, learnersNext, autoLeave, joining, witnesses, incarnations, addresses, format)
             {
-                Identity = identity,
+                Identity = groupIdentity,
                 HasChanged = hasChanged,
             };
         }
@@ -63,48 +63,48 @@ internal static class ConfigurationParser
         }
     }
 
-    private static bool TryTake(ref ReadOnlySpan<char> rest, string word)
+    private static bool TryTake(ref ReadOnlySpan<char> remainingText, string word)
     {
-        if (!rest.StartsWith(word, StringComparison.Ordinal))
+        if (!remainingText.StartsWith(word, StringComparison.Ordinal))
             return false;
-        rest = rest[word.Length..];
+        remainingText = remainingText[word.Length..];
         return true;
     }
 
-    private static NodeId[] TakeSet(ref ReadOnlySpan<char> rest) => TakeItems(ref rest, word => new NodeId(ParseNumber(word)));
+    private static NodeId[] TakeSet(ref ReadOnlySpan<char> remainingText) => TakeItems(ref remainingText, word => new NodeId(ParseNumber(word)));
 
-    private static T[] TakeItems<T>(ref ReadOnlySpan<char> rest, ParseItem<T> parse)
+    private static T[] TakeItems<T>(ref ReadOnlySpan<char> remainingText, ParseItem<T> parse)
     {
-        int end = rest.IndexOf(')');
-        if (end < 0 || rest[0] != '(')
-            throw new FormatException($"Expected a member set in parentheses at '{rest}'.");
+        int end = remainingText.IndexOf(')');
+        if (end < 0 || remainingText[0] != '(')
+            throw new FormatException($"Expected a member set in parentheses at '{remainingText}'.");
         List<T> items = [];
-        ReadOnlySpan<char> inner = rest[1..end];
-        foreach (Range range in inner.Split(' '))
+        ReadOnlySpan<char> itemsText = remainingText[1..end];
+        foreach (Range range in itemsText.Split(' '))
         {
-            ReadOnlySpan<char> word = inner[range];
+            ReadOnlySpan<char> word = itemsText[range];
             if (!word.IsEmpty)
                 items.Add(parse(word));
         }
-        rest = rest[(end + 1)..];
+        remainingText = remainingText[(end + 1)..];
         return [.. items];
     }
 
-    private static ReadOnlySpan<char> TakeWord(ref ReadOnlySpan<char> rest)
+    private static ReadOnlySpan<char> TakeWord(ref ReadOnlySpan<char> remainingText)
     {
-        int end = rest.IndexOf(' ');
-        ReadOnlySpan<char> word = end < 0 ? rest : rest[..end];
-        rest = rest[word.Length..];
+        int end = remainingText.IndexOf(' ');
+        ReadOnlySpan<char> word = end < 0 ? remainingText : remainingText[..end];
+        remainingText = remainingText[word.Length..];
         return word;
     }
 
-    private static LogFormat TakeFormat(ref ReadOnlySpan<char> rest)
+    private static LogFormat TakeFormat(ref ReadOnlySpan<char> remainingText)
     {
-        ReadOnlySpan<char> word = TakeWord(ref rest);
-        int dot = word.IndexOf('.');
-        if (dot < 0)
+        ReadOnlySpan<char> word = TakeWord(ref remainingText);
+        int dotIndex = word.IndexOf('.');
+        if (dotIndex < 0)
             throw new FormatException($"The log format '{word}' is invalid. Expected two numbers separated by a dot.");
-        return new LogFormat(ParseFormatNumber(word[..dot]), ParseFormatNumber(word[(dot + 1)..]));
+        return new LogFormat(ParseFormatNumber(word[..dotIndex]), ParseFormatNumber(word[(dotIndex + 1)..]));
     }
 
     private static int ParseFormatNumber(ReadOnlySpan<char> word)
@@ -115,19 +115,19 @@ internal static class ConfigurationParser
 
     private static MemberIncarnation ParseIncarnation(ReadOnlySpan<char> word)
     {
-        int colon = word.IndexOf(':');
-        if (colon < 0)
+        int colonIndex = word.IndexOf(':');
+        if (colonIndex < 0)
             throw new FormatException($"The incarnation '{word}' is invalid. Expected member:number.");
-        long incarnation = ParseNumber(word[(colon + 1)..], NumberStyles.AllowLeadingSign);
-        return new MemberIncarnation(new NodeId(ParseNumber(word[..colon])), incarnation);
+        long incarnation = ParseNumber(word[(colonIndex + 1)..], NumberStyles.AllowLeadingSign);
+        return new MemberIncarnation(new NodeId(ParseNumber(word[..colonIndex])), incarnation);
     }
 
     private static MemberAddress ParseAddress(ReadOnlySpan<char> word)
     {
-        int colon = word.IndexOf(':');
-        if (colon < 0)
+        int colonIndex = word.IndexOf(':');
+        if (colonIndex < 0)
             throw new FormatException($"The address '{word}' is invalid. Expected member:address.");
-        return new MemberAddress(new NodeId(ParseNumber(word[..colon])), word[(colon + 1)..].ToString());
+        return new MemberAddress(new NodeId(ParseNumber(word[..colonIndex])), word[(colonIndex + 1)..].ToString());
     }
 
     private static long ParseNumber(ReadOnlySpan<char> word, NumberStyles styles = NumberStyles.None) =>

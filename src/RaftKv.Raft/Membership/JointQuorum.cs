@@ -18,8 +18,8 @@ public static class JointQuorum
     public static LogIndex CommittedIndex(Configuration configuration, ReadOnlySpan<Ack> acks)
     {
         ArgumentNullException.ThrowIfNull(configuration);
-        LogIndex incoming = CommittedIndex(configuration.Voters, acks);
-        return configuration.IsJoint ? LogIndex.Min(incoming, CommittedIndex(configuration.VotersOutgoing, acks)) : incoming;
+        LogIndex incomingCommitIndex = CommittedIndex(configuration.Voters, acks);
+        return configuration.IsJoint ? LogIndex.Min(incomingCommitIndex, CommittedIndex(configuration.VotersOutgoing, acks)) : incomingCommitIndex;
     }
 
     /// <summary>The last index that a majority of one set of voters is known to hold.</summary>
@@ -34,11 +34,11 @@ public static class JointQuorum
         for (int i = 0; i < voters.Length; i++)
         {
             // Insertion sort, because groups are small and this runs for every acknowledgement.
-            long next = AckedIndexOf(voters[i], acks);
+            long ackedIndex = AckedIndexOf(voters[i], acks);
             int position = i;
-            for (; position > 0 && indexes[position - 1] > next; position--)
+            for (; position > 0 && indexes[position - 1] > ackedIndex; position--)
                 indexes[position] = indexes[position - 1];
-            indexes[position] = next;
+            indexes[position] = ackedIndex;
         }
         return new LogIndex(indexes[(voters.Length - 1) / 2]);
     }
@@ -49,14 +49,14 @@ public static class JointQuorum
     public static VoteResult VoteResult(Configuration configuration, ReadOnlySpan<Ballot> votes)
     {
         ArgumentNullException.ThrowIfNull(configuration);
-        VoteResult incoming = VoteResult(configuration.Voters, votes);
+        VoteResult incomingResult = VoteResult(configuration.Voters, votes);
         if (!configuration.IsJoint)
-            return incoming;
-        VoteResult outgoing = VoteResult(configuration.VotersOutgoing, votes);
-        if (incoming == outgoing)
-            return incoming;
-        bool lost = incoming == Membership.VoteResult.Lost || outgoing == Membership.VoteResult.Lost;
-        return lost ? Membership.VoteResult.Lost : Membership.VoteResult.Pending;
+            return incomingResult;
+        VoteResult outgoingResult = VoteResult(configuration.VotersOutgoing, votes);
+        if (incomingResult == outgoingResult)
+            return incomingResult;
+        bool isLost = incomingResult == Membership.VoteResult.Lost || outgoingResult == Membership.VoteResult.Lost;
+        return isLost ? Membership.VoteResult.Lost : Membership.VoteResult.Pending;
     }
 
     /// <summary>Returns the state of an election among one set of voters.</summary>
@@ -64,18 +64,18 @@ public static class JointQuorum
     /// <param name="votes">The votes so far; at most one per member.</param>
     public static VoteResult VoteResult(ReadOnlySpan<NodeId> voters, ReadOnlySpan<Ballot> votes)
     {
-        int granted = 0;
-        int missing = 0;
+        int grantedCount = 0;
+        int missingCount = 0;
         foreach (NodeId voter in voters)
         {
             bool? vote = VoteOf(voter, votes);
-            granted += vote == true ? 1 : 0;
-            missing += vote is null ? 1 : 0;
+            grantedCount += vote == true ? 1 : 0;
+            missingCount += vote is null ? 1 : 0;
         }
         int majority = voters.Length / 2 + 1;
-        if (granted >= majority || voters.IsEmpty)
+        if (grantedCount >= majority || voters.IsEmpty)
             return Membership.VoteResult.Won;
-        return granted + missing >= majority ? Membership.VoteResult.Pending : Membership.VoteResult.Lost;
+        return grantedCount + missingCount >= majority ? Membership.VoteResult.Pending : Membership.VoteResult.Lost;
     }
 
     private static long AckedIndexOf(NodeId voter, ReadOnlySpan<Ack> acks)

@@ -4,27 +4,27 @@ namespace RaftKv.Raft.Membership;
 internal sealed class MutableConfiguration
 {
     private readonly SortedSet<NodeId> _voters;
-    private readonly SortedSet<NodeId> _outgoing;
+    private readonly SortedSet<NodeId> _outgoingVoters;
     private readonly SortedSet<NodeId> _learners;
     private readonly SortedSet<NodeId> _learnersNext;
-    private readonly SortedSet<NodeId> _joining;
+    private readonly SortedSet<NodeId> _joiningMembers;
     private readonly SortedSet<NodeId> _witnesses;
     private readonly SortedList<NodeId, long> _incarnations = [];
     private readonly SortedList<NodeId, string> _addresses = [];
     private readonly NodeId[] _originalMembers;
     private LogFormat _format;
-    private long _identity;
+    private long _groupIdentity;
     private bool _hasChanged;
 
     public MutableConfiguration(Configuration configuration)
     {
-        (_format, _identity, _hasChanged) = (configuration.Format, configuration.Identity, configuration.HasChanged);
+        (_format, _groupIdentity, _hasChanged) = (configuration.Format, configuration.Identity, configuration.HasChanged);
         _originalMembers = configuration.Members();
         _voters = [.. configuration.Voters];
-        _outgoing = [.. configuration.VotersOutgoing];
+        _outgoingVoters = [.. configuration.VotersOutgoing];
         _learners = [.. configuration.Learners];
         _learnersNext = [.. configuration.LearnersNext];
-        _joining = [.. configuration.Joining];
+        _joiningMembers = [.. configuration.Joining];
         _witnesses = [.. configuration.Witnesses];
         foreach (MemberIncarnation incarnation in configuration.Incarnations)
             _incarnations.Add(incarnation.Node, incarnation.Incarnation);
@@ -34,7 +34,7 @@ internal sealed class MutableConfiguration
 
     public int VoterCount => _voters.Count;
 
-    public bool IsMember(NodeId node) => _voters.Contains(node) || _outgoing.Contains(node) || _learners.Contains(node);
+    public bool IsMember(NodeId node) => _voters.Contains(node) || _outgoingVoters.Contains(node) || _learners.Contains(node);
 
     public bool IsWitness(NodeId node) => _witnesses.Contains(node);
 
@@ -60,7 +60,7 @@ internal sealed class MutableConfiguration
             case MemberChangeKind.Join when !_voters.Contains(change.Node):
                 MakeLearner(change.Node);
                 if (_learners.Contains(change.Node))
-                    _joining.Add(change.Node);
+                    _joiningMembers.Add(change.Node);
                 break;
             case MemberChangeKind.Remove:
                 Remove(change.Node);
@@ -78,7 +78,7 @@ internal sealed class MutableConfiguration
     /// </summary>
     public void Readmit(NodeId node, long incarnation)
     {
-        _outgoing.Remove(node);
+        _outgoingVoters.Remove(node);
         if (_voters.Remove(node))
             Apply(new MemberChange(MemberChangeKind.Join, node));
         else if (_learnersNext.Contains(node))
@@ -88,21 +88,21 @@ internal sealed class MutableConfiguration
 
     public void SetFormat(LogFormat format) => _format = format;
 
-    public void SetIdentity(long identity, bool hasChanged) => (_identity, _hasChanged) = (identity, hasChanged);
+    public void SetIdentity(long identity, bool hasChanged) => (_groupIdentity, _hasChanged) = (identity, hasChanged);
 
-    public void EnterJoint() => _outgoing.UnionWith(_voters);
+    public void EnterJoint() => _outgoingVoters.UnionWith(_voters);
 
     public void LeaveJoint()
     {
         _learners.UnionWith(_learnersNext);
         _learnersNext.Clear();
-        _outgoing.Clear();
+        _outgoingVoters.Clear();
     }
 
     public Configuration ToConfiguration(bool autoLeave)
     {
-        _joining.IntersectWith(_learners);
-        _witnesses.RemoveWhere(node => !_voters.Contains(node) && !_outgoing.Contains(node) && !_joining.Contains(node));
+        _joiningMembers.IntersectWith(_learners);
+        _witnesses.RemoveWhere(node => !_voters.Contains(node) && !_outgoingVoters.Contains(node) && !_joiningMembers.Contains(node));
         List<MemberIncarnation> incarnations = [];
         foreach ((NodeId node, long incarnation) in _incarnations)
         {
@@ -111,21 +111,21 @@ internal sealed class MutableConfiguration
         }
         MemberAddress[] addresses =
             [.. _addresses.Where(pair => IsMember(pair.Key)).Select(pair => new MemberAddress(pair.Key, pair.Value))];
-        SortedSet<NodeId> members = [.. _voters, .. _outgoing, .. _learners];
+        SortedSet<NodeId> members = [.. _voters, .. _outgoingVoters, .. _learners];
         return new Configuration(
-            [.. _voters], [.. _outgoing], [.. _learners], [.. _learnersNext], autoLeave, [.. _joining], [.. _witnesses],
+            [.. _voters], [.. _outgoingVoters], [.. _learners], [.. _learnersNext], autoLeave, [.. _joiningMembers], [.. _witnesses],
             [.. incarnations], addresses, _format)
         {
-            Identity = _identity,
-            HasChanged = _identity != 0 && (_hasChanged || !members.SetEquals(_originalMembers)),
+            Identity = _groupIdentity,
+            HasChanged = _groupIdentity != 0 && (_hasChanged || !members.SetEquals(_originalMembers)),
         };
     }
 
-    public int CountChangedVoters(ReadOnlySpan<NodeId> before)
+    public int CountChangedVoters(ReadOnlySpan<NodeId> previousVoters)
     {
-        SortedSet<NodeId> changed = [.. before];
-        changed.SymmetricExceptWith(_voters);
-        return changed.Count;
+        SortedSet<NodeId> changedVoters = [.. previousVoters];
+        changedVoters.SymmetricExceptWith(_voters);
+        return changedVoters.Count;
     }
 
     private void MakeVoter(NodeId node)
@@ -140,11 +140,11 @@ internal sealed class MutableConfiguration
     {
         if (_learners.Contains(node))
         {
-            _joining.Remove(node);
+            _joiningMembers.Remove(node);
             return;
         }
         Remove(node);
-        if (_outgoing.Contains(node))
+        if (_outgoingVoters.Contains(node))
             _learnersNext.Add(node);
         else
             _learners.Add(node);

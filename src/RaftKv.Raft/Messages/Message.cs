@@ -9,7 +9,7 @@ namespace RaftKv.Raft.Messages;
 public abstract class Message
 {
     private MessageHeader _header;
-    private bool _isReturned;
+    private bool _isReturnedToPool;
 
     private protected Message(MessageKind kind) => Kind = kind;
 
@@ -39,19 +39,19 @@ public abstract class Message
     /// <summary>The sender's disk identity, or 0 if it has none.</summary>
     public long Incarnation => _header.Incarnation;
 
-    internal void ThrowIfReturned()
+    internal void ThrowIfReturnedToPool()
     {
-        if (_isReturned)
+        if (_isReturnedToPool)
             throw new InvalidOperationException($"This {Kind} was used after its {nameof(Ready)} was returned to the Raft core.");
     }
 
     /// <summary>Prepares a pooled message for a new recipient and term.</summary>
-    internal void Readdress(NodeId to, Term term) => (_header, _isReturned) = (_header with { To = to, Term = term }, false);
+    internal void Readdress(NodeId to, Term term) => (_header, _isReturnedToPool) = (_header with { To = to, Term = term }, false);
 
     /// <summary>Marks the message as returned to the core, so that further use fails.</summary>
-    internal void MarkReturned()
+    internal void MarkReturnedToPool()
     {
-        _isReturned = true;
+        _isReturnedToPool = true;
         // Invalidate the header, so that a stale reference cannot be mistaken for a sent message.
         _header = _header with { To = NodeId.None, Term = new Term(-1) };
     }

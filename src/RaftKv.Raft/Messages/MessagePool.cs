@@ -8,32 +8,32 @@ internal sealed class MessagePool(RaftOptions options)
     // The pool size for each kind. It covers a group's messages in flight at typical latency. A larger pool would waste memory in idle groups.
     private const int MessagesMax = 128;
 
-    private BoundedPool<AppendRequest> _appends = new(MessagesMax);
-    private BoundedPool<AppendResponse> _acknowledgements = new(MessagesMax);
+    private BoundedPool<AppendRequest> _appendRequests = new(MessagesMax);
+    private BoundedPool<AppendResponse> _appendResponses = new(MessagesMax);
     private BoundedPool<Heartbeat> _heartbeats = new(MessagesMax);
     private BoundedPool<HeartbeatResponse> _heartbeatResponses = new(MessagesMax);
 
-    public AppendRequest RentAppendRequest(NodeId to, Term term, LogPosition previous, LogIndex commit, in EntrySlice slice)
+    public AppendRequest RentAppendRequest(NodeId to, Term term, LogPosition previous, LogIndex commitIndex, in EntrySlice slice)
     {
-        AppendRequest message = _appends.Take() ?? new AppendRequest(options);
+        AppendRequest message = _appendRequests.Take() ?? new AppendRequest(options);
         message.Readdress(to, term);
-        message.SetBody(previous, commit, in slice);
+        message.SetBody(previous, commitIndex, in slice);
         return message;
     }
 
-    public AppendResponse RentAppendResponse(NodeId to, Term term, LogIndex match)
+    public AppendResponse RentAppendResponse(NodeId to, Term term, LogIndex matchIndex)
     {
-        AppendResponse message = _acknowledgements.Take() ?? new AppendResponse(options);
+        AppendResponse message = _appendResponses.Take() ?? new AppendResponse(options);
         message.Readdress(to, term);
-        message.SetBody(match);
+        message.SetBody(matchIndex);
         return message;
     }
 
-    public Heartbeat RentHeartbeat(NodeId to, Term term, LogIndex commit, long round, bool quiesce)
+    public Heartbeat RentHeartbeat(NodeId to, Term term, LogIndex commitIndex, long round, bool quiesce)
     {
         Heartbeat message = _heartbeats.Take() ?? new Heartbeat(options);
         message.Readdress(to, term);
-        message.SetBody(commit, round, quiesce);
+        message.SetBody(commitIndex, round, quiesce);
         return message;
     }
 
@@ -48,15 +48,15 @@ internal sealed class MessagePool(RaftOptions options)
     /// <summary>Returns a message to the pool. Rare kinds are left to the garbage collector.</summary>
     public void Return(Message message)
     {
-        message.MarkReturned();
+        message.MarkReturnedToPool();
         switch (message)
         {
             case AppendRequest append:
                 append.ReleaseEntries();
-                _appends.Add(append);
+                _appendRequests.Add(append);
                 break;
-            case AppendResponse acknowledgement:
-                _acknowledgements.Add(acknowledgement);
+            case AppendResponse appendResponse:
+                _appendResponses.Add(appendResponse);
                 break;
             case Heartbeat heartbeat:
                 _heartbeats.Add(heartbeat);

@@ -8,7 +8,7 @@ public sealed class PersistBatch
 {
     // The largest copy buffer that is kept for the next batch: 64 KiB of references, enough for a few messages of small entries. A larger buffer is
     // left to the garbage collector.
-    private const int CopyBufferMax = 16 * EntryChunk.EntriesMax;
+    private const int CopyBufferEntriesMax = 16 * EntryChunk.EntriesMax;
 
     private EntryChunk? _chunk;
     private Entry[] _copyBuffer = [];
@@ -28,10 +28,10 @@ public sealed class PersistBatch
     /// <summary>The sum of the entries' sizes.</summary>
     public long Bytes { get; private set; }
 
-    internal void Fill(long number, RaftLog log, HardState? hardState)
+    internal void Fill(long readyNumber, RaftLog log, HardState? hardState)
     {
         HardState = hardState;
-        EntrySlice slice = log.TakeUnwritten(number, ref _copyBuffer);
+        EntrySlice slice = log.TakeUnwritten(readyNumber, ref _copyBuffer);
         slice.Chunk?.Pin();
         (Entries, Bytes) = (slice.Entries, slice.Bytes);
         _chunk = slice.Chunk;
@@ -39,7 +39,7 @@ public sealed class PersistBatch
 
     internal void Release()
     {
-        if (_copyBuffer.Length > CopyBufferMax)
+        if (_copyBuffer.Length > CopyBufferEntriesMax)
             _copyBuffer = [];
         else if (_chunk is null && _copyBuffer.Length > 0)
             Array.Clear(_copyBuffer);

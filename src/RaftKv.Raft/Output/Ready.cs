@@ -15,55 +15,55 @@ public sealed class Ready
 {
     private readonly ReadyOutbox _owner;
     private PersistBatch? _batch;
-    private bool _hasPersist;
+    private bool _hasPersistBatch;
     private ReusableList<Message> _sendNow;
     private ReusableList<Message> _sendAfterPersist;
-    private ReadOnlyMemory<Entry> _apply;
+    private ReadOnlyMemory<Entry> _entriesToApply;
     private EntryChunk? _applyChunk;
     private ReadyExtras? _extras;
-    private bool _isReturned;
-    private long _number;
+    private bool _isReturnedToPool;
+    private long _readyNumber;
 
     internal Ready(ReadyOutbox owner) => _owner = owner;
 
     /// <summary>The number to pass to <see cref="RaftCore.Persisted"/>. Numbers start at 1 and have no gaps.</summary>
-    public long Number => Validated._number;
+    public long Number => ValidatedSelf._readyNumber;
 
     /// <summary>The data to write, or null if there is none.</summary>
-    public PersistBatch? Persist => Validated._hasPersist ? _batch : null;
+    public PersistBatch? Persist => ValidatedSelf._hasPersistBatch ? _batch : null;
 
     /// <summary>Messages that may be sent immediately, in parallel with the write (thesis 10.2.1).</summary>
-    public ReadOnlyMemory<Message> SendNow => Validated._sendNow.Items;
+    public ReadOnlyMemory<Message> SendNow => ValidatedSelf._sendNow.Items;
 
     /// <summary>
     /// Messages, such as votes and acknowledgements, that must not be sent until this and every earlier <see cref="Persist"/> is durable.
     /// </summary>
-    public ReadOnlyMemory<Message> SendAfterPersist => Validated._sendAfterPersist.Items;
+    public ReadOnlyMemory<Message> SendAfterPersist => ValidatedSelf._sendAfterPersist.Items;
 
     /// <summary>Entries to apply, in order. They are committed and locally durable. Each is delivered exactly once between restarts.</summary>
-    public ReadOnlyMemory<Entry> Apply => Validated._apply;
+    public ReadOnlyMemory<Entry> Apply => ValidatedSelf._entriesToApply;
 
     /// <summary>Ranges to read from the log on disk. Pass the results to <see cref="RaftCore.LogRead"/>.</summary>
-    public ReadOnlyMemory<LogRange> ReadLog => Validated._extras?.Ranges ?? default;
+    public ReadOnlyMemory<LogRange> ReadLog => ValidatedSelf._extras?.RangesToRead ?? default;
 
     /// <summary>Snapshots to fetch from the leader, because it has compacted entries that this member needs.</summary>
-    public ReadOnlyMemory<SnapshotOrder> Snapshots => Validated._extras?.Snapshots ?? default;
+    public ReadOnlyMemory<SnapshotOrder> Snapshots => ValidatedSelf._extras?.Snapshots ?? default;
 
     /// <summary>The results of <see cref="RaftCore.Read"/>.</summary>
-    public ReadOnlyMemory<ReadResult> Reads => Validated._extras?.Reads ?? default;
+    public ReadOnlyMemory<ReadResult> Reads => ValidatedSelf._extras?.ReadResults ?? default;
 
     /// <summary>The results of forwarded proposals.</summary>
-    public ReadOnlyMemory<ProposalResult> Proposals => Validated._extras?.Proposals ?? default;
+    public ReadOnlyMemory<ProposalResult> Proposals => ValidatedSelf._extras?.ProposalResults ?? default;
 
     /// <summary>Notifications for observers. The protocol does not depend on their handling.</summary>
-    public ReadOnlyMemory<RaftEvent> Events => Validated._extras?.Events ?? default;
+    public ReadOnlyMemory<RaftEvent> Events => ValidatedSelf._extras?.Events ?? default;
 
     /// <summary>Whether it has no messages, results or events yet.</summary>
     internal bool IsEmpty => _sendNow.Count == 0 && _sendAfterPersist.Count == 0 && _extras is null or { IsEmpty: true };
 
     internal ReadyExtras Extras => _extras ??= new ReadyExtras();
 
-    private Ready Validated => _isReturned
+    private Ready ValidatedSelf => _isReturnedToPool
         ? throw new InvalidOperationException($"This {nameof(Ready)} was already returned to the Raft core, and can no longer be used.")
         : this;
 
@@ -80,21 +80,21 @@ public sealed class Ready
             _sendNow.MoveFrom(ref _sendAfterPersist);
     }
 
-    internal void MarkInUse() => _isReturned = false;
+    internal void MarkInUse() => _isReturnedToPool = false;
 
-    internal void SetNumber(long number) => _number = number;
+    internal void SetNumber(long number) => _readyNumber = number;
 
-    internal void SetPersist(RaftLog log, HardState? hardState)
+    internal void SetPersistBatch(RaftLog log, HardState? hardState)
     {
         _batch ??= new PersistBatch();
-        _batch.Fill(_number, log, hardState);
-        _hasPersist = true;
+        _batch.Fill(_readyNumber, log, hardState);
+        _hasPersistBatch = true;
     }
 
-    internal void SetApply(in EntrySlice batch)
+    internal void SetEntriesToApply(in EntrySlice batch)
     {
         batch.Chunk?.Pin();
-        _apply = batch.Entries;
+        _entriesToApply = batch.Entries;
         _applyChunk = batch.Chunk;
     }
 
@@ -107,20 +107,20 @@ public sealed class Ready
     }
 
     /// <summary>Releases the contents for reuse, after the caller has finished with them.</summary>
-    internal void Release(MessagePool messages)
+    internal void Release(MessagePool messagePool)
     {
-        _ = Validated;
+        _ = ValidatedSelf;
         foreach (Message message in _sendNow.Span)
-            messages.Return(message);
+            messagePool.Return(message);
         foreach (Message message in _sendAfterPersist.Span)
-            messages.Return(message);
+            messagePool.Return(message);
         Clear();
-        if (_hasPersist)
+        if (_hasPersistBatch)
             _batch!.Release();
-        _hasPersist = false;
+        _hasPersistBatch = false;
         _applyChunk?.Unpin();
         _applyChunk = null;
-        _apply = default;
-        _isReturned = true;
+        _entriesToApply = default;
+        _isReturnedToPool = true;
     }
 }

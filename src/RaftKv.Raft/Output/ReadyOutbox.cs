@@ -3,52 +3,52 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft;
 
 /// <summary>Collects output directly in the next <see cref="Ready"/>, and pools the instances that the caller returns.</summary>
-internal sealed class ReadyOutbox(MessagePool messages)
+internal sealed class ReadyOutbox(MessagePool messagePool)
 {
     // The pool size. It exceeds the number in flight while the disk keeps up, and limits the memory of idle groups.
     private const int PoolSizeMax = 32;
 
-    private BoundedPool<Ready> _free = new(PoolSizeMax);
-    private Ready? _next;
+    private BoundedPool<Ready> _readyPool = new(PoolSizeMax);
+    private Ready? _nextReady;
 
-    public bool IsEmpty => _next is null or { IsEmpty: true };
+    public bool IsEmpty => _nextReady is null or { IsEmpty: true };
 
-    private Ready Next => _next ??= RentReady();
+    private Ready NextReady => _nextReady ??= RentReady();
 
-    public void Send(Message message) => Next.Send(message);
+    public void Send(Message message) => NextReady.Send(message);
 
-    public void SendAfterPersist(Message message) => Next.SendAfterPersisting(message);
+    public void SendAfterPersist(Message message) => NextReady.SendAfterPersisting(message);
 
-    public void Add(ReadResult result) => Next.Extras.Add(result);
+    public void Add(ReadResult result) => NextReady.Extras.Add(result);
 
-    public void Add(ProposalResult result) => Next.Extras.Add(result);
+    public void Add(ProposalResult result) => NextReady.Extras.Add(result);
 
-    public void Add(RaftEvent @event) => Next.Extras.Add(@event);
+    public void Add(RaftEvent @event) => NextReady.Extras.Add(@event);
 
-    public void Add(LogRange range) => Next.Extras.Add(range);
+    public void Add(LogRange range) => NextReady.Extras.Add(range);
 
-    public void Add(SnapshotOrder order) => Next.Extras.Add(order);
+    public void Add(SnapshotOrder order) => NextReady.Extras.Add(order);
 
     /// <summary>Numbers and returns the collected output. Later output goes into a new Ready.</summary>
-    public Ready Take(long number)
+    public Ready Take(long readyNumber)
     {
-        Ready ready = Next;
-        ready.SetNumber(number);
-        _next = null;
+        Ready ready = NextReady;
+        ready.SetNumber(readyNumber);
+        _nextReady = null;
         return ready;
     }
 
     public void Return(Ready ready)
     {
-        ready.Release(messages);
-        _free.Add(ready);
+        ready.Release(messagePool);
+        _readyPool.Add(ready);
     }
 
-    public void Clear() => _next?.Clear();
+    public void Clear() => _nextReady?.Clear();
 
     private Ready RentReady()
     {
-        Ready ready = _free.Take() ?? new Ready(this);
+        Ready ready = _readyPool.Take() ?? new Ready(this);
         ready.MarkInUse();
         return ready;
     }

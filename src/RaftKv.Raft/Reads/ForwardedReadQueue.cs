@@ -7,11 +7,11 @@ namespace RaftKv.Raft.Reads;
 /// </param>
 internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequence)
 {
-    private List<long> _waiting = [];
-    private List<long> _inFlight = [];
-    private int _ticks;
+    private List<long> _waitingRequestIds = [];
+    private List<long> _inFlightRequestIds = [];
+    private int _ticksInFlight;
 
-    public int Count => _waiting.Count + _inFlight.Count;
+    public int Count => _waitingRequestIds.Count + _inFlightRequestIds.Count;
 
     /// <summary>The sequence number of the request in flight.</summary>
     public long Sequence { get; private set; }
@@ -21,58 +21,58 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
 
     public void Add(long requestId)
     {
-        _waiting.Add(requestId);
-        if (_inFlight.Count == 0)
-            StartNext();
+        _waitingRequestIds.Add(requestId);
+        if (_inFlightRequestIds.Count == 0)
+            StartNextBatch();
     }
 
     public void MarkSent() => MustSend = false;
 
     /// <summary>Schedules the pending request to be sent to the new leader.</summary>
-    public void OnLeaderChanged() => MustSend = _inFlight.Count > 0;
+    public void OnLeaderChanged() => MustSend = _inFlightRequestIds.Count > 0;
 
     /// <summary>Schedules a retry if the response is late. Returns the reads that timed out.</summary>
     public IReadOnlyList<long> Tick()
     {
-        if (_inFlight.Count == 0)
+        if (_inFlightRequestIds.Count == 0)
             return [];
-        _ticks++;
-        if (_ticks < timeoutTicks)
+        _ticksInFlight++;
+        if (_ticksInFlight < timeoutTicks)
         {
-            MustSend |= _ticks % 2 == 0;
+            MustSend |= _ticksInFlight % 2 == 0;
             return [];
         }
-        List<long> timedOut = _inFlight;
-        _inFlight = [];
-        StartNext();
-        return timedOut;
+        List<long> timedOutRequestIds = _inFlightRequestIds;
+        _inFlightRequestIds = [];
+        StartNextBatch();
+        return timedOutRequestIds;
     }
 
     /// <summary>Handles a response, and returns the reads that it completes.</summary>
     public IReadOnlyList<long> OnResponse(long sequence)
     {
-        if (sequence != Sequence || _inFlight.Count == 0)
+        if (sequence != Sequence || _inFlightRequestIds.Count == 0)
             return [];
-        List<long> served = _inFlight;
-        _inFlight = [];
-        StartNext();
-        return served;
+        List<long> servedRequestIds = _inFlightRequestIds;
+        _inFlightRequestIds = [];
+        StartNextBatch();
+        return servedRequestIds;
     }
 
     public IReadOnlyList<long> TakeAll()
     {
-        List<long> all = [.. _inFlight, .. _waiting];
-        _inFlight = [];
-        _waiting = [];
+        List<long> allRequestIds = [.. _inFlightRequestIds, .. _waitingRequestIds];
+        _inFlightRequestIds = [];
+        _waitingRequestIds = [];
         MustSend = false;
-        return all;
+        return allRequestIds;
     }
 
-    private void StartNext()
+    private void StartNextBatch()
     {
-        (_inFlight, _waiting) = (_waiting, _inFlight);
-        _ticks = 0;
-        MustSend = _inFlight.Count > 0;
+        (_inFlightRequestIds, _waitingRequestIds) = (_waitingRequestIds, _inFlightRequestIds);
+        _ticksInFlight = 0;
+        MustSend = _inFlightRequestIds.Count > 0;
         if (MustSend)
             Sequence = nextSequence();
     }

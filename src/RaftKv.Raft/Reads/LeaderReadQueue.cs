@@ -6,47 +6,47 @@ namespace RaftKv.Raft.Reads;
 /// </summary>
 internal sealed class LeaderReadQueue
 {
-    private List<LeaderReadRequest> _waiting = [];
-    private List<LeaderReadRequest> _inFlight = [];
+    private List<LeaderReadRequest> _waitingReads = [];
+    private List<LeaderReadRequest> _inFlightReads = [];
 
     // The reads that the last round served. The next round reuses the list.
-    private List<LeaderReadRequest> _served = [];
-    private readonly List<LeaderReadRequest> _empty = [];
+    private List<LeaderReadRequest> _confirmedReads = [];
+    private readonly List<LeaderReadRequest> _emptyList = [];
     private long _inFlightRound;
     private LogIndex _inFlightIndex;
 
-    public int Count => _waiting.Count + _inFlight.Count;
+    public int Count => _waitingReads.Count + _inFlightReads.Count;
 
     /// <summary>Whether reads are waiting and no round is in flight.</summary>
-    public bool CanStartRound => _waiting.Count > 0 && _inFlight.Count == 0;
+    public bool CanStartRound => _waitingReads.Count > 0 && _inFlightReads.Count == 0;
 
-    public void Add(LeaderReadRequest read) => _waiting.Add(read);
+    public void Add(LeaderReadRequest read) => _waitingReads.Add(read);
 
     /// <summary>Assigns all waiting reads to a new round, with the current commit index as their read index.</summary>
-    public void StartRound(long round, LogIndex commit)
+    public void StartRound(long round, LogIndex commitIndex)
     {
-        Invariant.Check(_inFlight.Count == 0);
-        (_inFlight, _waiting) = (_waiting, _inFlight);
+        Invariant.Check(_inFlightReads.Count == 0);
+        (_inFlightReads, _waitingReads) = (_waitingReads, _inFlightReads);
         _inFlightRound = round;
-        _inFlightIndex = commit;
+        _inFlightIndex = commitIndex;
     }
 
     /// <summary>Returns the reads that a confirmed round serves, if any, and their read index. The list is valid until the next call.</summary>
     public (List<LeaderReadRequest> Reads, LogIndex Index) TakeConfirmed(long round)
     {
-        if (_inFlight.Count == 0 || round < _inFlightRound)
-            return (_empty, default);
-        _served.Clear();
-        (_served, _inFlight) = (_inFlight, _served);
-        return (_served, _inFlightIndex);
+        if (_inFlightReads.Count == 0 || round < _inFlightRound)
+            return (_emptyList, default);
+        _confirmedReads.Clear();
+        (_confirmedReads, _inFlightReads) = (_inFlightReads, _confirmedReads);
+        return (_confirmedReads, _inFlightIndex);
     }
 
     /// <summary>Removes and returns all reads. Used when the leader steps down.</summary>
     public List<LeaderReadRequest> TakeAll()
     {
-        List<LeaderReadRequest> all = [.. _inFlight, .. _waiting];
-        _inFlight.Clear();
-        _waiting.Clear();
-        return all;
+        List<LeaderReadRequest> allReads = [.. _inFlightReads, .. _waitingReads];
+        _inFlightReads.Clear();
+        _waitingReads.Clear();
+        return allReads;
     }
 }

@@ -5,7 +5,7 @@ internal sealed class ForwardedProposalQueue(int countMax, int timeoutTicks)
 {
     private readonly List<Proposal> _unsent = [];
     private readonly List<SentProposal> _inFlight = [];
-    private long _now;
+    private long _currentTick;
 
     public bool IsEmpty => _unsent.Count + _inFlight.Count == 0;
 
@@ -36,7 +36,7 @@ internal sealed class ForwardedProposalQueue(int countMax, int timeoutTicks)
         _unsent.CopyTo(0, batch, 0, count);
         _unsent.RemoveRange(0, count);
         foreach (Proposal proposal in batch)
-            _inFlight.Add(new SentProposal(proposal.RequestId, _now));
+            _inFlight.Add(new SentProposal(proposal.RequestId, _currentTick));
         return batch;
     }
 
@@ -56,32 +56,32 @@ internal sealed class ForwardedProposalQueue(int countMax, int timeoutTicks)
     /// <summary>Advances time, and returns the IDs of the proposals that timed out.</summary>
     public IReadOnlyList<long> Tick()
     {
-        _now++;
+        _currentTick++;
         int timedOutCount = 0;
-        while (timedOutCount < _inFlight.Count && _now - _inFlight[timedOutCount].SentAt >= timeoutTicks)
+        while (timedOutCount < _inFlight.Count && _currentTick - _inFlight[timedOutCount].SentAtTick >= timeoutTicks)
             timedOutCount++;
         if (timedOutCount == 0)
             return [];
-        List<long> ids = _inFlight.GetRange(0, timedOutCount).ConvertAll(sent => sent.RequestId);
+        List<long> requestIds = _inFlight.GetRange(0, timedOutCount).ConvertAll(sent => sent.RequestId);
         _inFlight.RemoveRange(0, timedOutCount);
-        return ids;
+        return requestIds;
     }
 
     /// <summary>Takes the IDs of the sent proposals. Their outcome is unknown after the leader is lost.</summary>
     public IReadOnlyList<long> TakeInFlightIds()
     {
-        List<long> ids = _inFlight.ConvertAll(sent => sent.RequestId);
+        List<long> requestIds = _inFlight.ConvertAll(sent => sent.RequestId);
         _inFlight.Clear();
-        return ids;
+        return requestIds;
     }
 
     /// <summary>Takes the IDs of the proposals that were never sent.</summary>
     public IReadOnlyList<long> TakeUnsentIds()
     {
-        List<long> ids = _unsent.ConvertAll(proposal => proposal.RequestId);
+        List<long> requestIds = _unsent.ConvertAll(proposal => proposal.RequestId);
         _unsent.Clear();
-        return ids;
+        return requestIds;
     }
 
-    private readonly record struct SentProposal(long RequestId, long SentAt);
+    private readonly record struct SentProposal(long RequestId, long SentAtTick);
 }

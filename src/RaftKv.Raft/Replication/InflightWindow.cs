@@ -9,7 +9,7 @@ namespace RaftKv.Raft.Replication;
 internal sealed class InflightWindow(int messagesMax, long bytesMax)
 {
     private SentMessage[] _ring = new SentMessage[Math.Min(messagesMax, 8)];
-    private int _start;
+    private int _headIndex;
 
     public int Count { get; private set; }
 
@@ -17,12 +17,12 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax)
 
     public bool IsFull => Count == messagesMax || Bytes >= bytesMax;
 
-    public void Add(LogIndex last, long bytes)
+    public void Add(LogIndex lastIndex, long bytes)
     {
         Invariant.Check(!IsFull);
         if (Count == _ring.Length)
             Grow();
-        _ring[(_start + Count) % _ring.Length] = new SentMessage(last, bytes);
+        _ring[(_headIndex + Count) % _ring.Length] = new SentMessage(lastIndex, bytes);
         Count++;
         Bytes += bytes;
     }
@@ -30,22 +30,22 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax)
     /// <summary>Removes the messages whose entries are all acknowledged.</summary>
     public void FreeThrough(LogIndex index)
     {
-        while (Count > 0 && _ring[_start].Last <= index)
+        while (Count > 0 && _ring[_headIndex].LastIndex <= index)
         {
-            Bytes -= _ring[_start].Bytes;
-            _start = (_start + 1) % _ring.Length;
+            Bytes -= _ring[_headIndex].Bytes;
+            _headIndex = (_headIndex + 1) % _ring.Length;
             Count--;
         }
     }
 
     /// <summary>Checks that the messages are in index order and that the byte count matches.</summary>
-    public void Audit()
+    public void CheckInvariants()
     {
         long bytes = 0;
         for (int i = 0; i < Count; i++)
         {
-            SentMessage sent = _ring[(_start + i) % _ring.Length];
-            Invariant.Check(i == 0 || sent.Last >= _ring[(_start + i - 1) % _ring.Length].Last);
+            SentMessage sent = _ring[(_headIndex + i) % _ring.Length];
+            Invariant.Check(i == 0 || sent.LastIndex >= _ring[(_headIndex + i - 1) % _ring.Length].LastIndex);
             bytes += sent.Bytes;
         }
         Invariant.Check(bytes == Bytes && Count <= messagesMax);
@@ -53,13 +53,13 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax)
 
     private void Grow()
     {
-        SentMessage[] larger = new SentMessage[Math.Min(messagesMax, _ring.Length * 4)];
+        SentMessage[] largerRing = new SentMessage[Math.Min(messagesMax, _ring.Length * 4)];
         for (int i = 0; i < Count; i++)
-            larger[i] = _ring[(_start + i) % _ring.Length];
-        (_ring, _start) = (larger, 0);
+            largerRing[i] = _ring[(_headIndex + i) % _ring.Length];
+        (_ring, _headIndex) = (largerRing, 0);
     }
 
-    public void Clear() => (_start, Count, Bytes) = (0, 0, 0);
+    public void Clear() => (_headIndex, Count, Bytes) = (0, 0, 0);
 
-    private readonly record struct SentMessage(LogIndex Last, long Bytes);
+    private readonly record struct SentMessage(LogIndex LastIndex, long Bytes);
 }

@@ -7,25 +7,25 @@ namespace RaftKv.Raft.Replication;
 /// </remarks>
 internal sealed class PeerAvailability
 {
-    private LogIndex _roundTarget;
+    private LogIndex _roundTargetIndex;
     private long _roundTicks;
-    private bool _isLost;
+    private bool _isUnreachable;
 
     public bool IsDown { get; private set; }
 
     /// <summary>Records that the peer has timed out or its process is gone. It counts as down until it responds and completes a round.</summary>
-    public void MarkLost() => (IsDown, _isLost) = (true, true);
+    public void MarkUnreachable() => (IsDown, _isUnreachable) = (true, true);
 
-    public void OnResponse() => _isLost = false;
+    public void OnResponse() => _isUnreachable = false;
 
-    /// <param name="match">The last entry that is durable on the peer.</param>
-    /// <param name="durable">The last entry that is durable on the leader.</param>
+    /// <param name="matchIndex">The last entry that is durable on the peer.</param>
+    /// <param name="leaderDurableIndex">The last entry that is durable on the leader.</param>
     /// <param name="roundTicksMax">The duration of a round at which the peer counts as down.</param>
-    public void Tick(LogIndex match, LogIndex durable, int roundTicksMax)
+    public void Tick(LogIndex matchIndex, LogIndex leaderDurableIndex, int roundTicksMax)
     {
         bool isLate = ++_roundTicks >= roundTicksMax;
-        if (match >= _roundTarget)
-            (IsDown, _roundTarget, _roundTicks) = (isLate || _isLost, durable, 0);
+        if (matchIndex >= _roundTargetIndex)
+            (IsDown, _roundTargetIndex, _roundTicks) = (isLate || _isUnreachable, leaderDurableIndex, 0);
         else
             IsDown |= isLate;
     }

@@ -13,9 +13,9 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
 
     public PeerState State { get; private set; }
 
-    public LogIndex Match { get; private set; }
+    public LogIndex MatchIndex { get; private set; }
 
-    public LogIndex Next { get; private set; } = next;
+    public LogIndex NextIndex { get; private set; } = next;
 
     public InflightWindow Inflight { get; } = new(options.InflightMessagesMax, options.InflightBytesMax);
 
@@ -26,16 +26,16 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public long Incarnation { get; set; }
 
     /// <summary>Whether the peer has responded since the last quorum check.</summary>
-    public bool Active { get; set; } = true;
+    public bool IsActive { get; set; } = true;
 
     /// <summary>Whether the peer responded between the last two quorum checks.</summary>
     public bool WasActive { get; set; }
 
     /// <summary>Whether the peer has responded within the last one to two election timeouts.</summary>
-    public bool IsRecentlyActive => Active || WasActive;
+    public bool IsRecentlyActive => IsActive || WasActive;
 
     /// <summary>The tick of the peer's last response. If there is none, the tick at which the leader began to wait.</summary>
-    public long LastContactAt { get; set; }
+    public long LastContactTick { get; set; }
 
     /// <summary>Whether the peer has responded since this leader was elected or resumed from quiescence.</summary>
     public bool HasResponded { get; set; }
@@ -44,16 +44,18 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public long AcknowledgedRound { get; set; }
 
     /// <summary>The commit index that the peer will know once all sent messages arrive.</summary>
-    public LogIndex CommitSent { get; set; }
+    public LogIndex SentCommitIndex { get; set; }
 
     /// <summary>Whether a probe is in flight. Used only in the Probe state.</summary>
-    public bool ProbeSent { get; set; }
+    public bool IsProbeSent { get; set; }
 
     /// <summary>The first index of the log read in flight for this peer, or zero if there is none.</summary>
     public LogIndex PendingLogReadIndex { get; set; }
 
-    /// <summary>The value of <see cref="Match"/> at the last heartbeat. If it has not advanced since then, a message may have been lost.</summary>
-    public LogIndex MatchAtHeartbeat { get; set; }
+    /// <summary>
+    /// The value of <see cref="MatchIndex"/> at the last heartbeat. If it has not advanced since then, a message may have been lost.
+    /// </summary>
+    public LogIndex MatchIndexAtHeartbeat { get; set; }
 
     /// <summary>The number of heartbeats since the peer's last snapshot report.</summary>
     public int HeartbeatsSinceSnapshotReport { get; set; }
@@ -65,66 +67,66 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
 
     public bool CanSend => State switch
     {
-        PeerState.Probe => !ProbeSent,
+        PeerState.Probe => !IsProbeSent,
         PeerState.Replicate => !Inflight.IsFull,
         _ => false,
     };
 
-    public void Tick() => _latency.Tick(isWaiting: ProbeSent || Inflight.Count > 0);
+    public void Tick() => _latency.Tick(isWaiting: IsProbeSent || Inflight.Count > 0);
 
-    public void OnSent(LogIndex last, long bytes)
+    public void OnSent(LogIndex lastIndex, long bytes)
     {
         if (State == PeerState.Probe)
         {
-            ProbeSent = true;
+            IsProbeSent = true;
             return;
         }
-        Invariant.Check(State == PeerState.Replicate && last >= Next);
-        Inflight.Add(last, bytes);
-        Next = last.Next;
+        Invariant.Check(State == PeerState.Replicate && lastIndex >= NextIndex);
+        Inflight.Add(lastIndex, bytes);
+        NextIndex = lastIndex.Next;
     }
 
-    /// <summary>Records that the peer's log is durable up to an index. Returns true if <see cref="Match"/> advanced.</summary>
-    public bool OnAcknowledged(LogIndex match)
+    /// <summary>Records that the peer's log is durable up to an index. Returns true if <see cref="MatchIndex"/> advanced.</summary>
+    public bool OnAcknowledged(LogIndex matchIndex)
     {
-        bool hasAdvanced = match > Match;
+        bool hasAdvanced = matchIndex > MatchIndex;
         if (hasAdvanced)
         {
-            Match = match;
+            MatchIndex = matchIndex;
             _latency.OnWriteCompleted();
         }
         if (State != PeerState.Replicate)
-            Become(PeerState.Replicate);
-        Next = LogIndex.Max(Next, Match.Next);
-        Inflight.FreeThrough(Match);
+            TransitionTo(PeerState.Replicate);
+        NextIndex = LogIndex.Max(NextIndex, MatchIndex.Next);
+        Inflight.FreeThrough(MatchIndex);
         return hasAdvanced;
     }
 
     /// <summary>
-    /// Handles the rejection of an append that followed <paramref name="previous"/>, by moving <see cref="Next"/> back (Raft 5.3). Returns false if
-    /// the rejection is stale.
+    /// Handles the rejection of an append that followed <paramref name="previousIndex"/>, by moving <see cref="NextIndex"/> back (Raft 5.3). Returns
+    /// false if the rejection is stale.
     /// </summary>
-    public bool OnRejected(LogIndex previous, LogIndex matchHint)
+    public bool OnRejected(LogIndex previousIndex, LogIndex matchHint)
     {
-        if (State == PeerState.Snapshot || previous <= Match)
+        if (State == PeerState.Snapshot || previousIndex <= MatchIndex)
             return false;
         if (State == PeerState.Replicate)
         {
-            Become(PeerState.Probe);
-            Next = LogIndex.Max(Match.Next, LogIndex.Min(previous, matchHint.Next));
+            TransitionTo(PeerState.Probe);
+            NextIndex = LogIndex.Max(MatchIndex.Next, LogIndex.Min(previousIndex, matchHint.Next));
             return true;
         }
-        if (Next.Previous != previous)
+        if (NextIndex.Previous != previousIndex)
             return false;
-        Next = LogIndex.Max(Match.Next, LogIndex.Min(previous, matchHint.Next));
-        ProbeSent = false;
+        NextIndex = LogIndex.Max(MatchIndex.Next, LogIndex.Min(previousIndex, matchHint.Next));
+        IsProbeSent = false;
         return true;
     }
 
     /// <summary>Pauses replication until the peer has a snapshot.</summary>
     public void BeginSnapshot()
     {
-        Become(PeerState.Snapshot);
+        TransitionTo(PeerState.Snapshot);
         HeartbeatsSinceSnapshotReport = 0;
     }
 
@@ -132,31 +134,31 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public void AbortSnapshot()
     {
         if (State == PeerState.Snapshot)
-            Become(PeerState.Probe);
+            TransitionTo(PeerState.Probe);
     }
 
-    /// <summary>Resumes probing from <see cref="Match"/>, because a message may have been lost.</summary>
+    /// <summary>Resumes probing from <see cref="MatchIndex"/>, because a message may have been lost.</summary>
     public void OnUnreachable()
     {
         if (State == PeerState.Replicate)
-            Become(PeerState.Probe);
+            TransitionTo(PeerState.Probe);
     }
 
-    /// <summary>Checks that <see cref="Match"/> and <see cref="Next"/> lie within the leader's log.</summary>
-    public void Audit(LogIndex last)
+    /// <summary>Checks that <see cref="MatchIndex"/> and <see cref="NextIndex"/> lie within the leader's log.</summary>
+    public void CheckInvariants(LogIndex lastIndex)
     {
-        Invariant.Check(Match < Next && Match <= last && Next <= last.Next);
+        Invariant.Check(MatchIndex < NextIndex && MatchIndex <= lastIndex && NextIndex <= lastIndex.Next);
         Invariant.Check(State == PeerState.Replicate || Inflight.Count == 0);
-        Inflight.Audit();
+        Inflight.CheckInvariants();
     }
 
-    private void Become(PeerState next)
+    private void TransitionTo(PeerState nextState)
     {
-        State = next;
-        ProbeSent = false;
+        State = nextState;
+        IsProbeSent = false;
         PendingLogReadIndex = LogIndex.Zero;
         Inflight.Clear();
-        if (next != PeerState.Snapshot)
-            Next = Match.Next;
+        if (nextState != PeerState.Snapshot)
+            NextIndex = MatchIndex.Next;
     }
 }

@@ -11,21 +11,21 @@ internal sealed class ProposalDeduplicator
 
     private readonly List<TrackedSession> _sessions = [];
 
-    public bool TryMarkSeen(NodeId origin, long session, long requestId)
+    public bool TryMarkSeen(NodeId origin, long sessionId, long requestId)
     {
-        TrackedSession tracked = Find(origin, session) is { } index ? MoveToEnd(index) : AddSession(origin, session);
+        TrackedSession tracked = FindSessionIndex(origin, sessionId) is { } index ? MoveToEnd(index) : AddSession(origin, sessionId);
         return tracked.Window.TryMarkSeen(requestId);
     }
 
     /// <summary>Whether a proposal was seen, or belongs to a session that may have been evicted.</summary>
-    public bool MayHaveSeen(NodeId origin, long session, long requestId) =>
-        Find(origin, session) is { } index ? _sessions[index].Window.MayHaveSeen(requestId) : _sessions.Count == SessionsMax;
+    public bool MayHaveSeen(NodeId origin, long sessionId, long requestId) =>
+        FindSessionIndex(origin, sessionId) is { } index ? _sessions[index].Window.MayHaveSeen(requestId) : _sessions.Count == SessionsMax;
 
-    private int? Find(NodeId origin, long session)
+    private int? FindSessionIndex(NodeId origin, long sessionId)
     {
         for (int i = _sessions.Count - 1; i >= 0; i--)
         {
-            if (_sessions[i].Origin == origin && _sessions[i].Session == session)
+            if (_sessions[i].Origin == origin && _sessions[i].SessionId == sessionId)
                 return i;
         }
         return null;
@@ -42,14 +42,14 @@ internal sealed class ProposalDeduplicator
         return tracked;
     }
 
-    private TrackedSession AddSession(NodeId origin, long session)
+    private TrackedSession AddSession(NodeId origin, long sessionId)
     {
         if (_sessions.Count == SessionsMax)
             _sessions.RemoveAt(0);
-        TrackedSession tracked = new(origin, session, new SeenRequestIdWindow());
+        TrackedSession tracked = new(origin, sessionId, new SeenRequestIdWindow());
         _sessions.Add(tracked);
         return tracked;
     }
 
-    private sealed record TrackedSession(NodeId Origin, long Session, SeenRequestIdWindow Window);
+    private sealed record TrackedSession(NodeId Origin, long SessionId, SeenRequestIdWindow Window);
 }

@@ -6,42 +6,42 @@ internal sealed class SeenRequestIdWindow
     private const int Size = 65_536;
     private const int WordBits = 64;
 
-    private readonly ulong[] _seen = new ulong[Size / WordBits];
-    private long _highest = -1;
+    private readonly ulong[] _seenBitmap = new ulong[Size / WordBits];
+    private long _highestRequestId = -1;
 
     /// <summary>Marks an ID as seen. Returns false if it was already seen, or is too old to be tracked.</summary>
     public bool TryMarkSeen(long requestId)
     {
-        if (requestId < 0 || requestId <= _highest - Size)
+        if (requestId < 0 || requestId <= _highestRequestId - Size)
             return false;
-        if (requestId > _highest)
+        if (requestId > _highestRequestId)
         {
-            ForgetBetween(_highest, requestId);
-            _highest = requestId;
+            ForgetBetween(_highestRequestId, requestId);
+            _highestRequestId = requestId;
         }
-        else if ((Word(requestId) & Bit(requestId)) != 0)
+        else if ((BitmapWordOf(requestId) & BitMaskOf(requestId)) != 0)
             return false;
-        Word(requestId) |= Bit(requestId);
+        BitmapWordOf(requestId) |= BitMaskOf(requestId);
         return true;
     }
 
     /// <summary>Whether an ID was seen, or is too old to be tracked.</summary>
     public bool MayHaveSeen(long requestId) =>
-        requestId <= _highest && (requestId <= _highest - Size || (Word(requestId) & Bit(requestId)) != 0);
+        requestId <= _highestRequestId && (requestId <= _highestRequestId - Size || (BitmapWordOf(requestId) & BitMaskOf(requestId)) != 0);
 
-    private static ulong Bit(long requestId) => 1UL << (int)(requestId % WordBits);
+    private static ulong BitMaskOf(long requestId) => 1UL << (int)(requestId % WordBits);
 
-    private ref ulong Word(long requestId) => ref _seen[requestId / WordBits % _seen.Length];
+    private ref ulong BitmapWordOf(long requestId) => ref _seenBitmap[requestId / WordBits % _seenBitmap.Length];
 
     // Clears the bits of skipped IDs, which still hold values from the previous pass through the ring.
-    private void ForgetBetween(long highest, long requestId)
+    private void ForgetBetween(long highestRequestId, long requestId)
     {
-        if (requestId - Size >= highest)
+        if (requestId - Size >= highestRequestId)
         {
-            _seen.AsSpan().Clear();
+            _seenBitmap.AsSpan().Clear();
             return;
         }
-        for (long id = requestId; id > highest; id--)
-            Word(id) &= ~Bit(id);
+        for (long id = requestId; id > highestRequestId; id--)
+            BitmapWordOf(id) &= ~BitMaskOf(id);
     }
 }

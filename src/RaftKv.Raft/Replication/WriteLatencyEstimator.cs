@@ -7,7 +7,7 @@ internal struct WriteLatencyEstimator
     // The estimate decays over time, because an idle disk gives no samples, and a stall that has ended must not count forever.
     private const int HalfLifeTicks = 100;
 
-    private int _peak;
+    private int _peakTicks;
     private int _idleTicks;
     private bool _hasCompletedInTick;
 
@@ -15,24 +15,24 @@ internal struct WriteLatencyEstimator
     public int WaitingTicks { get; private set; }
 
     /// <summary>The estimate, including the write in flight.</summary>
-    public readonly int EstimatedTicks => Math.Max(_peak, WaitingTicks);
+    public readonly int EstimatedTicks => Math.Max(_peakTicks, WaitingTicks);
 
     /// <summary>The estimate from completed writes, rounded down. It is 0 for a write that merely spans a tick.</summary>
-    public readonly int CompletedWriteTicks => Math.Max(0, _peak - 1);
+    public readonly int CompletedWriteTicks => Math.Max(0, _peakTicks - 1);
 
     public void Tick(bool isWaiting)
     {
         _hasCompletedInTick = false;
         (WaitingTicks, _idleTicks) = isWaiting ? (WaitingTicks + 1, 0) : (0, _idleTicks + 1);
         if (_idleTicks == HalfLifeTicks)
-            (_peak, _idleTicks) = (_peak / 2, 0);
+            (_peakTicks, _idleTicks) = (_peakTicks / 2, 0);
     }
 
     /// <summary>Records a completed write. Writes that complete in the same tick count once, because one flush acknowledges many.</summary>
     public void OnWriteCompleted()
     {
         if (!_hasCompletedInTick)
-            _peak = Math.Max(WaitingTicks, (int)(_peak * 7L / 8));
+            _peakTicks = Math.Max(WaitingTicks, (int)(_peakTicks * 7L / 8));
         (WaitingTicks, _hasCompletedInTick) = (0, true);
     }
 }

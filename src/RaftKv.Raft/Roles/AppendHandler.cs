@@ -11,12 +11,12 @@ internal static class AppendHandler
     public static ReceiveStatus Receive(Protocol protocol, AppendRequest request)
     {
         // Committed entries match those of every later leader (Raft 5.4.3), so they need no check. They may already be compacted.
-        if (request.Previous.Index < protocol.Commit)
+        if (request.Previous.Index < protocol.CommitIndex)
         {
-            LogIndex end = new(request.Previous.Index.Value + request.Entries.Length);
-            if (end <= protocol.Commit)
+            LogIndex lastRequestIndex = new(request.Previous.Index.Value + request.Entries.Length);
+            if (lastRequestIndex <= protocol.CommitIndex)
             {
-                Acknowledge(protocol, request, protocol.Commit);
+                Acknowledge(protocol, request, protocol.CommitIndex);
                 return ReceiveStatus.Accepted;
             }
         }
@@ -27,31 +27,31 @@ internal static class AppendHandler
         }
         if (protocol.IsWriteBacklogFull && !request.Entries.IsEmpty)
             return ReceiveStatus.NoRoom;
-        LogIndex last = AppendEntries(protocol, request);
-        protocol.RecordMatch(last);
-        protocol.CommitTo(LogIndex.Min(request.Commit, last));
-        Acknowledge(protocol, request, last);
+        LogIndex lastIndex = AppendEntries(protocol, request);
+        protocol.RecordMatch(lastIndex);
+        protocol.CommitTo(LogIndex.Min(request.Commit, lastIndex));
+        Acknowledge(protocol, request, lastIndex);
         return ReceiveStatus.Accepted;
     }
 
     private static LogIndex AppendEntries(Protocol protocol, AppendRequest request)
     {
         ReadOnlySpan<Entry> entries = request.Entries.Span;
-        int knownCount = 0;
-        while (knownCount < entries.Length && IsKnown(protocol, entries[knownCount].Position))
-            knownCount++;
-        if (knownCount < entries.Length && entries[knownCount].Index <= protocol.Log.LastIndex)
-            protocol.TruncateFrom(entries[knownCount].Index);
-        foreach (Entry entry in entries[knownCount..])
+        int knownEntryCount = 0;
+        while (knownEntryCount < entries.Length && IsKnown(protocol, entries[knownEntryCount].Position))
+            knownEntryCount++;
+        if (knownEntryCount < entries.Length && entries[knownEntryCount].Index <= protocol.Log.LastIndex)
+            protocol.TruncateFrom(entries[knownEntryCount].Index);
+        foreach (Entry entry in entries[knownEntryCount..])
             protocol.Append(entry);
         return new LogIndex(request.Previous.Index.Value + entries.Length);
     }
 
     private static bool IsKnown(Protocol protocol, LogPosition position) =>
-        position.Index <= protocol.Commit || protocol.Log.Contains(position);
+        position.Index <= protocol.CommitIndex || protocol.Log.Contains(position);
 
-    private static void Acknowledge(Protocol protocol, AppendRequest request, LogIndex match) =>
-        protocol.SendAfterPersist(protocol.Messages.RentAppendResponse(request.From, protocol.Term, match));
+    private static void Acknowledge(Protocol protocol, AppendRequest request, LogIndex matchIndex) =>
+        protocol.SendAfterPersist(protocol.MessagePool.RentAppendResponse(request.From, protocol.Term, matchIndex));
 
     private static void Reject(Protocol protocol, AppendRequest request) =>
         protocol.Send(new AppendRejection

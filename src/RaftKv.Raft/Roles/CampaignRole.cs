@@ -20,12 +20,12 @@ internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : Role
 
     public override void Tick()
     {
-        if (++ElapsedTicks < Protocol.ElectionTimeout + ExtraTimeoutTicks)
+        if (++ElapsedTicks < Protocol.ElectionTimeoutTicks + ExtraTimeoutTicks)
             return;
         if (Protocol.MayLead)
             Campaign();
         else
-            Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
+            Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 
     public override ReceiveStatus Receive(Message message)
@@ -33,7 +33,7 @@ internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : Role
         switch (message.Kind)
         {
             case MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer:
-                Protocol.Become(Role.Follower, Protocol.Term, message.From);
+                Protocol.TransitionTo(Role.Follower, Protocol.Term, message.From);
                 return Protocol.Role.Receive(message);
             case MessageKind.VoteResponse when Votes is not null:
                 CountVote(message.From, ((VoteResponse)message).Granted);
@@ -51,8 +51,8 @@ internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : Role
         Invariant.Check(Protocol.Role == this);
         VoteResult? result = Votes?.RecordVote(voter, granted, Protocol.Configuration);
         if (result == VoteResult.Won)
-            Protocol.Become(Role.Leader, Protocol.Term, Protocol.Self);
+            Protocol.TransitionTo(Role.Leader, Protocol.Term, Protocol.Self);
         else if (result == VoteResult.Lost && Kind == Role.Candidate)
-            Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
+            Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 }

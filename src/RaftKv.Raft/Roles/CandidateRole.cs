@@ -9,7 +9,7 @@ internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer
     private const int SplitVoteTicks = 2;
 
     // The best other candidate in this term, or null if none is known.
-    private CandidateRank? _rival;
+    private CandidateRank? _bestRival;
 
     private int _flushTicks;
 
@@ -46,13 +46,13 @@ internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer
         if (!Protocol.IsVoteDurable && ++_flushTicks > 1)
             return;
         base.Tick();
-        bool isBest = _rival is { } rival && new CandidateRank(Protocol.Self, Protocol.Log.Last).Beats(rival);
-        if (Protocol.Role == this && isBest && ElapsedTicks >= SplitVoteTicks + ExtraTimeoutTicks + Protocol.Options.ElectionDelayTicks)
+        bool isBestCandidate = _bestRival is { } rival && new CandidateRank(Protocol.Self, Protocol.Log.Last).Beats(rival);
+        if (Protocol.Role == this && isBestCandidate && ElapsedTicks >= SplitVoteTicks + ExtraTimeoutTicks + Protocol.Options.ElectionDelayTicks)
             Campaign();
     }
 
     /// <summary>Records another candidate in the same term.</summary>
-    public void RecordRival(CandidateRank rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
+    public void RecordRival(CandidateRank rival) => _bestRival = _bestRival is { } best && best.Beats(rival) ? best : rival;
 
     public override void OnPersisted()
     {

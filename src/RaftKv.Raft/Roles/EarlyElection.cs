@@ -12,25 +12,25 @@ internal sealed class EarlyElection(Protocol protocol)
 {
     // The leader that is gone. It is reset when a leader's message arrives or a new term begins.
     private NodeId _goneLeader;
-    private long _campaignAt;
+    private long _campaignAtTick;
     private CandidateRank? _bestCandidate;
 
     /// <summary>
     /// Whether an early election is in progress. It lasts until voters without evidence, such as those of an earlier release, have timed out too.
     /// After that the usual rules apply, because the best candidate may be unable to win.
     /// </summary>
-    public bool IsRunning => _goneLeader != NodeId.None && protocol.Now <= _campaignAt + protocol.Options.ElectionTicks + 1;
+    public bool IsRunning => _goneLeader != NodeId.None && protocol.CurrentTick <= _campaignAtTick + protocol.Options.ElectionTicks + 1;
 
     /// <summary>
     /// Whether it is time to campaign, because <see cref="RaftOptions.ElectionDelayTicks"/> have just passed since the evidence arrived.
     /// </summary>
-    public bool IsDue => IsRunning && protocol.Now == _campaignAt;
+    public bool IsDue => IsRunning && protocol.CurrentTick == _campaignAtTick;
 
     // Without pre-vote and leader stickiness, one member's evidence would depose the leader. A leader lease relies on the full timeout.
     private bool IsAllowed => protocol.Options is { PreVote: true, CheckQuorum: true, LeaseReads: false };
 
     /// <inheritdoc cref="RaftCore.ReportGone"/>
-    public void ReportGone(NodeId peer)
+    public void ReportPeerGone(NodeId peer)
     {
         // Request pre-votes again. A voter that does not campaign, such as a witness, may have detected the loss since the last request.
         if (IsRunning && peer == _goneLeader)
@@ -39,8 +39,8 @@ internal sealed class EarlyElection(Protocol protocol)
             return;
         protocol.Quiescence.RecordActivity();
         protocol.LostLeader = peer;
-        (_goneLeader, _campaignAt, _bestCandidate) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
-        protocol.Become(IsDue && protocol.MayLead ? Role.PreCandidate : Role.Follower, protocol.Term, NodeId.None);
+        (_goneLeader, _campaignAtTick, _bestCandidate) = (peer, protocol.CurrentTick + protocol.Options.ElectionDelayTicks, null);
+        protocol.TransitionTo(IsDue && protocol.MayLead ? Role.PreCandidate : Role.Follower, protocol.Term, NodeId.None);
     }
 
     public void End() => _goneLeader = NodeId.None;
@@ -61,7 +61,7 @@ internal sealed class EarlyElection(Protocol protocol)
             return false;
         _bestCandidate = rival;
         if (protocol.Role is PreCandidateRole)
-            protocol.Become(Role.Follower, protocol.Term, NodeId.None);
+            protocol.TransitionTo(Role.Follower, protocol.Term, NodeId.None);
         return true;
     }
 }

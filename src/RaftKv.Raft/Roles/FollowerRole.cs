@@ -13,7 +13,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
 
     public override Role Kind => Role.Follower;
 
-    public override bool LeaderInContact =>
+    public override bool HasRecentLeaderContact =>
         Protocol.Options.CheckQuorum && Protocol.Leader != NodeId.None && _ticksSinceContact < Protocol.Options.ElectionTicks;
 
     /// <summary>Restarts the election timeout, after a message from the leader or a granted vote (Raft 5.2).</summary>
@@ -39,7 +39,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (Protocol.Leader == NodeId.None && !Protocol.IsVoteDurable)
             ResetElectionTimer();
         _ticksSinceContact++;
-        if (_ticksSinceContact < Protocol.ElectionTimeout && !Protocol.EarlyElection.IsDue)
+        if (_ticksSinceContact < Protocol.ElectionTimeoutTicks && !Protocol.EarlyElection.IsDue)
             return;
         if (Protocol.Leader != NodeId.None)
             Protocol.LostLeader = Protocol.Leader;
@@ -48,7 +48,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (Protocol.MayLead)
             Campaign();
         else if (Protocol.Leader != NodeId.None && !Protocol.Configuration.IsVoter(Protocol.Self))
-            Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
+            Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 
     public override ReceiveStatus Receive(Message message)
@@ -68,7 +68,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
             case MessageKind.TimeoutNow:
                 if (!Protocol.MayLead)
                     return ReceiveStatus.NotForThisRole;
-                Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None, isLeadershipTransfer: true);
+                Protocol.TransitionTo(Role.Candidate, Protocol.Term.Next, NodeId.None, isLeadershipTransfer: true);
                 return ReceiveStatus.Accepted;
             case MessageKind.ReadIndexResponse:
                 return Receive((ReadIndexResponse)message);
@@ -138,7 +138,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     }
 
     /// <inheritdoc cref="RaftCore.RespondWhileInstalling"/>
-    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
+    public HeartbeatResponse? RespondDuringSnapshotInstall(Heartbeat heartbeat)
     {
         if (heartbeat.From != Protocol.Leader || heartbeat.Round <= 0 || heartbeat.Commit > Protocol.Log.LastIndex || !Protocol.IsVoteDurable)
             return null;
@@ -158,16 +158,16 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     {
         // A heartbeat's commit index never exceeds what this member acknowledged, so an index past the log means that entries were lost. If this
         // member has a disk identity, the response lets the leader detect the loss. Without one, the only safe choice is not to respond.
-        bool lostEntries = heartbeat.Commit > Protocol.Log.LastIndex;
-        if (lostEntries && Protocol.Options.Incarnation == 0)
+        bool hasLostEntries = heartbeat.Commit > Protocol.Log.LastIndex;
+        if (hasLostEntries && Protocol.Options.Incarnation == 0)
             return ReceiveStatus.IndexPastEnd;
-        if (!lostEntries)
+        if (!hasLostEntries)
             Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.MatchedIndex));
         if (heartbeat.Round > 0)
-            Protocol.Send(Protocol.Messages.RentHeartbeatResponse(heartbeat.From, Protocol.Term, heartbeat.Round));
+            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(heartbeat.From, Protocol.Term, heartbeat.Round));
         if (heartbeat.Quiesce)
             QuiesceOrRespond(heartbeat);
-        return lostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
+        return hasLostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
     }
 
     // Quiesces if this member is idle and has applied the whole log. Otherwise it responds, which wakes the leader.
@@ -177,17 +177,17 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (isIdle && heartbeat.Commit == Protocol.Log.LastIndex && Protocol.IsFullyApplied)
             Protocol.Quiescence.Quiesce();
         else
-            Protocol.Send(Protocol.Messages.RentHeartbeatResponse(heartbeat.From, Protocol.Term, round: 0));
+            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(heartbeat.From, Protocol.Term, round: 0));
     }
 
     private ReceiveStatus Receive(ReadIndexResponse response)
     {
         if (response.Session != Protocol.Options.Session)
             return ReceiveStatus.Stale;
-        IReadOnlyList<long> served = _reads.OnResponse(response.Sequence);
-        foreach (long requestId in served)
+        IReadOnlyList<long> servedRequestIds = _reads.OnResponse(response.Sequence);
+        foreach (long requestId in servedRequestIds)
             Protocol.Outbox.Add(new ReadResult(requestId, ReadOutcome.Confirmed, response.Index));
-        return served.Count > 0 ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
+        return servedRequestIds.Count > 0 ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
     }
 
     private ReceiveStatus Receive(ProposeResponse response)

@@ -1,22 +1,22 @@
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Tracks which term and vote have been handed to the disk, and which are durable.</summary>
-internal sealed class HardStateTracker(HardState restored)
+internal sealed class HardStateTracker(HardState restoredState)
 {
-    private readonly List<PendingWrite> _writes = [];
-    private HardState _submitted = restored;
-    private HardState _durable = restored;
+    private readonly List<PendingWrite> _pendingWrites = [];
+    private HardState _submittedState = restoredState;
+    private HardState _durableState = restoredState;
     private bool _mustWriteCommit;
 
-    public bool IsWriting => _writes.Count > 0;
+    public bool IsWriting => _pendingWrites.Count > 0;
 
-    public bool IsDurable(Term term, NodeId votedFor) => _durable.Term == term && _durable.VotedFor == votedFor;
+    public bool IsDurable(Term term, NodeId votedFor) => _durableState.Term == term && _durableState.VotedFor == votedFor;
 
     /// <summary>
     /// Whether the hard state needs a write. The commit index is only a hint, so it waits for the next batch unless <see cref="ForceCommitWrite"/>
     /// was called.
     /// </summary>
-    public bool MustWrite(Term term, NodeId votedFor) => _submitted.Term != term || _submitted.VotedFor != votedFor || _mustWriteCommit;
+    public bool MustWrite(Term term, NodeId votedFor) => _submittedState.Term != term || _submittedState.VotedFor != votedFor || _mustWriteCommit;
 
     /// <summary>Forces a write of the new commit index, even if nothing else has changed.</summary>
     public void ForceCommitWrite() => _mustWriteCommit = true;
@@ -24,23 +24,23 @@ internal sealed class HardStateTracker(HardState restored)
     /// <summary>Returns the hard state to include in a batch, or null if it has not changed.</summary>
     public HardState? TakeIfChanged(long readyNumber, HardState current)
     {
-        if (current == _submitted)
+        if (current == _submittedState)
             return null;
         if (MustWrite(current.Term, current.VotedFor))
-            _writes.Add(new PendingWrite(readyNumber, current));
-        (_submitted, _mustWriteCommit) = (current, false);
+            _pendingWrites.Add(new PendingWrite(readyNumber, current));
+        (_submittedState, _mustWriteCommit) = (current, false);
         return current;
     }
 
     /// <summary>Records that batches up to a number are durable. Returns true if a required hard state write completed.</summary>
     public bool OnPersisted(long readyNumber)
     {
-        if (_writes.Count == 0)
+        if (_pendingWrites.Count == 0)
             return false;
         int completedCount = 0;
-        while (completedCount < _writes.Count && _writes[completedCount].ReadyNumber <= readyNumber)
-            _durable = _writes[completedCount++].State;
-        _writes.RemoveRange(0, completedCount);
+        while (completedCount < _pendingWrites.Count && _pendingWrites[completedCount].ReadyNumber <= readyNumber)
+            _durableState = _pendingWrites[completedCount++].State;
+        _pendingWrites.RemoveRange(0, completedCount);
         return completedCount > 0;
     }
 

@@ -8,31 +8,32 @@ internal sealed class LeaderLease(Protocol protocol)
 {
     // Allows for rounding: up to one tick when the round was sent, and up to one tick now.
     private const int RoundingMarginTicks = 2;
-    private const long Never = long.MinValue / 2;
+    private const long NeverRenewedTick = long.MinValue / 2;
 
-    private readonly Queue<SentRound> _sent = new();
-    private long _renewedAtTick = Never;
+    private readonly Queue<SentRound> _sentRounds = new();
+    private long _renewedAtTick = NeverRenewedTick;
 
-    public bool IsHeld => protocol.Now - _renewedAtTick + RoundingMarginTicks + protocol.Options.LeaseDriftTicks <= protocol.Options.ElectionTicks;
+    public bool IsHeld =>
+        protocol.CurrentTick - _renewedAtTick + RoundingMarginTicks + protocol.Options.LeaseDriftTicks <= protocol.Options.ElectionTicks;
 
     public void OnRoundSent(long round)
     {
-        _sent.Enqueue(new SentRound(round, protocol.Now));
-        if (_sent.Count > 2 * protocol.Options.ElectionTicks)
-            _sent.Dequeue();
+        _sentRounds.Enqueue(new SentRound(round, protocol.CurrentTick));
+        if (_sentRounds.Count > 2 * protocol.Options.ElectionTicks)
+            _sentRounds.Dequeue();
     }
 
     /// <summary>Ends the lease. Responses to rounds that were already sent do not renew it.</summary>
-    public void End()
+    public void Revoke()
     {
-        _sent.Clear();
-        _renewedAtTick = Never;
+        _sentRounds.Clear();
+        _renewedAtTick = NeverRenewedTick;
     }
 
     public void OnRoundConfirmed(long round)
     {
-        while (_sent.TryPeek(out SentRound sent) && sent.Round <= round)
-            _renewedAtTick = _sent.Dequeue().Tick;
+        while (_sentRounds.TryPeek(out SentRound sentRound) && sentRound.Round <= round)
+            _renewedAtTick = _sentRounds.Dequeue().Tick;
     }
 
     private readonly record struct SentRound(long Round, long Tick);

@@ -10,26 +10,26 @@ namespace RaftKv.Raft.Roles;
 internal sealed class LeaderMembershipManager(Protocol protocol, Replicator replicator)
 {
     private readonly SortedList<NodeId, CatchUpRound> _catchUpRounds = [];
-    private readonly SortedList<NodeId, long> _lostDisks = [];
+    private readonly SortedList<NodeId, long> _incarnationsToReadmit = [];
     private bool _mayRecordIncarnations = protocol.Options.Incarnation != 0;
     private bool _mayRaiseFormat = protocol.Options.RaisesFormat;
     private bool _mayAssignIdentity = protocol.Options.GroupIdentity != 0;
 
     /// <summary>Whether the current configuration and an entry of this term are committed, so that the next change may start.</summary>
-    private bool CanStartChange => protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
+    private bool CanStartChange => protocol.Configurations.Index <= protocol.CommitIndex && protocol.HasCommittedInTerm;
 
     /// <summary>
     /// Whether the leader must step down, because a committed configuration no longer has it as a voter (thesis 4.2.2). If it stepped down before the
     /// commit, the others might still need it to win an election.
     /// </summary>
     public bool IsLeaderRemoved => !protocol.Configuration.IsVoter(protocol.Self)
-        && protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
+        && protocol.Configurations.Index <= protocol.CommitIndex && protocol.HasCommittedInTerm;
 
     /// <summary>Whether no membership work is pending.</summary>
     public bool IsIdle =>
-        CanStartChange && !protocol.Configuration.IsJoint && protocol.Configuration.Joining.IsEmpty && _lostDisks.Count == 0;
+        CanStartChange && !protocol.Configuration.IsJoint && protocol.Configuration.Joining.IsEmpty && _incarnationsToReadmit.Count == 0;
 
-    public ChangeResult Change(ReadOnlySpan<MemberChange> changes, ChangeMode mode)
+    public ChangeResult ChangeMembership(ReadOnlySpan<MemberChange> changes, ChangeMode mode)
     {
         if (!protocol.HasCommittedInTerm)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
@@ -42,7 +42,7 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
         ChangeError error = mode == ChangeMode.Automatic ? Changer.Simple(current, changes, out next) : ChangeError.NeedsJoint;
         if (error == ChangeError.NeedsJoint)
             error = Changer.EnterJoint(current, mode != ChangeMode.JointUntilLeft, changes, out next);
-        return error == ChangeError.None ? Append(next) : Refuse(ChangeStatus.Refused, error);
+        return error == ChangeError.None ? AppendConfiguration(next) : Refuse(ChangeStatus.Refused, error);
     }
 
     public ChangeResult LeaveJoint()
@@ -52,7 +52,7 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
         if (!CanStartChange)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
         ChangeError error = Changer.LeaveJoint(protocol.Configuration, out Configuration next);
-        return error == ChangeError.None ? Append(next) : Refuse(ChangeStatus.Refused, error);
+        return error == ChangeError.None ? AppendConfiguration(next) : Refuse(ChangeStatus.Refused, error);
     }
 
     /// <summary>Raises the format to the newest that every member supports.</summary>
@@ -62,11 +62,11 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!CanStartChange || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen) is not { } newer)
+        if (protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen) is not { } newerFormat)
             return Refuse(ChangeStatus.Refused, ChangeError.NoNewerFormat);
-        ChangeError error = Changer.Raise(protocol.Configuration, newer, out Configuration next);
+        ChangeError error = Changer.Raise(protocol.Configuration, newerFormat, out Configuration next);
         Invariant.Check(error == ChangeError.None);
-        return Append(WithIdentity(next) ?? next);
+        return AppendConfiguration(WithIdentity(next) ?? next);
     }
 
     /// <summary>Handles new reports of supported formats. It wakes a quiesced group only if the format can be raised.</summary>
@@ -91,11 +91,11 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
     /// </summary>
     public void OnDiskLost(NodeId node, long incarnation)
     {
-        if (replicator.Find(node) is { IsRecentlyActive: true } && protocol.Configurations.IsFormerIncarnation(node, incarnation))
+        if (replicator.FindPeer(node) is { IsRecentlyActive: true } && protocol.Configurations.IsFormerIncarnation(node, incarnation))
             return;
-        if (!_lostDisks.TryGetValue(node, out long known) || known != incarnation)
+        if (!_incarnationsToReadmit.TryGetValue(node, out long knownIncarnation) || knownIncarnation != incarnation)
             protocol.Outbox.Add(new AmnesiaFound { Term = protocol.Term, Node = node });
-        _lostDisks[node] = incarnation;
+        _incarnationsToReadmit[node] = incarnation;
     }
 
     /// <summary>Notes that there may be a disk identity to record in the configuration.</summary>
@@ -104,14 +104,15 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
     public void Tick()
     {
         foreach (CatchUpRound round in _catchUpRounds.Values)
-            round.Ticks++;
+            round.ElapsedTicks++;
     }
 
     /// <summary>Starts the next automatic configuration change, if one is due.</summary>
     public void Pump()
     {
         Configuration configuration = protocol.Configuration;
-        if (!configuration.IsJoint && configuration.Joining.IsEmpty && _lostDisks.Count == 0 && !_mayRecordIncarnations && !_mayRaiseFormat
+        if (!configuration.IsJoint && configuration.Joining.IsEmpty && _incarnationsToReadmit.Count == 0 && !_mayRecordIncarnations
+            && !_mayRaiseFormat
             && !_mayAssignIdentity)
             return;
         if (configuration.IsJoint)
@@ -125,13 +126,13 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
         }
         if (!CanStartChange || TryReadmit() || TryRecordIncarnations() || TryRaiseFormat() || TryAssignIdentity())
             return;
-        foreach (NodeId joining in configuration.Joining)
+        foreach (NodeId joiningMember in configuration.Joining)
         {
-            if (!HasCaughtUp(joining))
+            if (!HasCaughtUp(joiningMember))
                 continue;
-            _catchUpRounds.Remove(joining);
-            MemberChangeKind kind = configuration.IsWitness(joining) ? MemberChangeKind.AddWitness : MemberChangeKind.AddVoter;
-            Change([new MemberChange(kind, joining)], ChangeMode.Automatic);
+            _catchUpRounds.Remove(joiningMember);
+            MemberChangeKind kind = configuration.IsWitness(joiningMember) ? MemberChangeKind.AddWitness : MemberChangeKind.AddVoter;
+            ChangeMembership([new MemberChange(kind, joiningMember)], ChangeMode.Automatic);
             return;
         }
     }
@@ -140,18 +141,18 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
     // acknowledged (thesis 3.8). A witness rejoins as a witness.
     private bool TryReadmit()
     {
-        while (_lostDisks.Count > 0)
+        while (_incarnationsToReadmit.Count > 0)
         {
-            (NodeId node, long incarnation) = (_lostDisks.GetKeyAtIndex(0), _lostDisks.GetValueAtIndex(0));
-            _lostDisks.RemoveAt(0);
+            (NodeId node, long incarnation) = (_incarnationsToReadmit.GetKeyAtIndex(0), _incarnationsToReadmit.GetValueAtIndex(0));
+            _incarnationsToReadmit.RemoveAt(0);
             if (protocol.Configuration.Admits(node, incarnation))
                 continue;
             MutableConfiguration draft = new(protocol.Configuration);
             draft.Readmit(node, incarnation);
             if (!draft.HasDataVoter)
                 continue;
-            replicator.Forget(node);
-            Append(draft.ToConfiguration(autoLeave: false));
+            replicator.ForgetPeer(node);
+            AppendConfiguration(draft.ToConfiguration(autoLeave: false));
             return true;
         }
         return false;
@@ -178,22 +179,22 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
         _mayRecordIncarnations = false;
         if (draft is null)
             return false;
-        Append(draft.ToConfiguration(autoLeave: false));
+        AppendConfiguration(draft.ToConfiguration(autoLeave: false));
         return true;
     }
 
     private bool TryRaiseFormat()
     {
-        bool mayRaise = _mayRaiseFormat && protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen: true) is not null;
+        bool mayRaiseFormat = _mayRaiseFormat && protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen: true) is not null;
         _mayRaiseFormat = false;
-        return mayRaise && RaiseFormat(ignoreNeverSeen: true).Status == ChangeStatus.Appended;
+        return mayRaiseFormat && RaiseFormat(ignoreNeverSeen: true).Status == ChangeStatus.Appended;
     }
 
     private bool TryAssignIdentity()
     {
         Configuration? next = _mayAssignIdentity ? WithIdentity(protocol.Configuration) : null;
         _mayAssignIdentity = false;
-        return next is not null && Append(next).Status == ChangeStatus.Appended;
+        return next is not null && AppendConfiguration(next).Status == ChangeStatus.Appended;
     }
 
     // Returns the configuration with the group identity added, or null if that is not due. The disk identity of every member that has participated
@@ -227,24 +228,24 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
     // Whether a learner has caught up enough to vote (thesis 4.2.1). Promoting a lagging learner could stall commits. Each round replicates the log
     // as it was when the round began. If a round takes at most an election timeout, the remaining stall is no longer than an election. Slow disks
     // extend the allowed time.
-    private bool HasCaughtUp(NodeId joining)
+    private bool HasCaughtUp(NodeId joiningMember)
     {
-        if (replicator.Find(joining) is not { } peer || !protocol.PeerFormats.SupportsActiveFormat(joining))
+        if (replicator.FindPeer(joiningMember) is not { } peer || !protocol.PeerFormats.SupportsActiveFormat(joiningMember))
             return false;
-        if (!_catchUpRounds.TryGetValue(joining, out CatchUpRound? round))
+        if (!_catchUpRounds.TryGetValue(joiningMember, out CatchUpRound? round))
         {
-            _catchUpRounds.Add(joining, new CatchUpRound(protocol.Log.LastIndex));
+            _catchUpRounds.Add(joiningMember, new CatchUpRound(protocol.Log.LastIndex));
             return false;
         }
-        if (peer.Match < round.Target)
+        if (peer.MatchIndex < round.TargetIndex)
             return false;
-        if (round.Ticks <= protocol.Options.ElectionTicks + protocol.FlushAllowanceTicks(protocol.DiskLatency.CompletedWriteTicks))
+        if (round.ElapsedTicks <= protocol.Options.ElectionTicks + protocol.FlushAllowanceTicks(protocol.DiskLatency.CompletedWriteTicks))
             return true;
-        _catchUpRounds[joining] = new CatchUpRound(protocol.Log.LastIndex);
+        _catchUpRounds[joiningMember] = new CatchUpRound(protocol.Log.LastIndex);
         return false;
     }
 
-    private ChangeResult Append(Configuration next)
+    private ChangeResult AppendConfiguration(Configuration next)
     {
         LogPosition position = new(protocol.Term, protocol.Log.LastIndex.Next);
         protocol.Append(new Entry(position, EntryKind.Configuration, ConfigurationCodec.Encode(next)));
@@ -253,10 +254,10 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
 
     private ChangeResult Refuse(ChangeStatus status, ChangeError error) => new(status, error, default, protocol.Self);
 
-    private sealed class CatchUpRound(LogIndex target)
+    private sealed class CatchUpRound(LogIndex targetIndex)
     {
-        public LogIndex Target { get; } = target;
+        public LogIndex TargetIndex { get; } = targetIndex;
 
-        public int Ticks { get; set; }
+        public int ElapsedTicks { get; set; }
     }
 }

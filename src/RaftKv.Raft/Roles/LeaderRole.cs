@@ -12,9 +12,9 @@ internal sealed class LeaderRole : RoleState
     private const int SuccessorDiskSpeedFactor = 3;
 
     private readonly Replicator _replicator;
-    private readonly ReadIndexCoordinator _reads;
+    private readonly ReadIndexCoordinator _readCoordinator;
     private readonly LeaderMembershipManager _membership;
-    private readonly LeadershipTransfer _transfer;
+    private readonly LeadershipTransfer _leadershipTransfer;
     private readonly ProposalDeduplicator _deduplicator;
     private int _ticksSinceHeartbeat;
     private int _ticksSinceQuorumCheck;
@@ -25,24 +25,24 @@ internal sealed class LeaderRole : RoleState
         _deduplicator = protocol.Deduplicator = new ProposalDeduplicator();
         _replicator = new Replicator(protocol);
         _membership = new LeaderMembershipManager(protocol, _replicator);
-        _transfer = new LeadershipTransfer(protocol, _replicator);
-        _reads = new ReadIndexCoordinator(protocol, _replicator, _transfer);
+        _leadershipTransfer = new LeadershipTransfer(protocol, _replicator);
+        _readCoordinator = new ReadIndexCoordinator(protocol, _replicator, _leadershipTransfer);
     }
 
     public override Role Kind => Role.Leader;
 
-    public override bool LeaderInContact => Protocol.Options.CheckQuorum;
+    public override bool HasRecentLeaderContact => Protocol.Options.CheckQuorum;
 
     public Replicator Replicator => _replicator;
 
-    public bool MayServeByLease => _reads.MayServeByLease;
+    public bool MayServeByLease => _readCoordinator.MayServeByLease;
 
-    public void EndLease() => _reads.EndLease();
+    public void RevokeLease() => _readCoordinator.RevokeLease();
 
     public override void Enter()
     {
         // Without this, a failover that needs a witness would wait for the former leader a second time.
-        _replicator.Find(Protocol.LostLeader)?.Availability.MarkLost();
+        _replicator.FindPeer(Protocol.LostLeader)?.Availability.MarkUnreachable();
 
         // A new leader learns which earlier entries are committed only by committing an entry of its own term (Raft 5.4.2, 8). If the initial
         // configuration is not in the log and this build supports several formats, that entry carries the configuration. Every member then knows the
@@ -53,7 +53,7 @@ internal sealed class LeaderRole : RoleState
             Append(EntryKind.Noop, default);
     }
 
-    public override void Leave() => _reads.DropAll();
+    public override void Leave() => _readCoordinator.DropAll();
 
     // Sends a heartbeat round after quiescence. It wakes the peers that quiesced, and shows which peers are still reachable.
     public override void OnWake()
@@ -61,15 +61,15 @@ internal sealed class LeaderRole : RoleState
         _ticksSinceHeartbeat = 0;
         _ticksSinceQuorumCheck = 0;
         foreach (PeerProgress peer in _replicator.Peers)
-            (peer.LastContactAt, peer.HasResponded) = (Protocol.Now, false);
-        _reads.StartHeartbeatRound();
+            (peer.LastContactTick, peer.HasResponded) = (Protocol.CurrentTick, false);
+        _readCoordinator.StartHeartbeatRound();
     }
 
     public override void OnConfigurationChanged()
     {
         _replicator.SyncPeers();
         _membership.OnConfigurationChanged();
-        _transfer.OnConfigurationChanged();
+        _leadershipTransfer.OnConfigurationChanged();
     }
 
     public override void OnPeerFormatsChanged() => _membership.OnPeerFormatsChanged();
@@ -82,7 +82,7 @@ internal sealed class LeaderRole : RoleState
         // Hand over only if a new leader can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
         int latencyTicksMax = Protocol.DiskLatency.WaitingTicks / SuccessorDiskSpeedFactor;
         if (Protocol.IsDiskStuck && _replicator.HasQuorumRespondingWithin(latencyTicksMax)
-            && _transfer.FindBestTarget(latencyTicksMax) is { } successor)
+            && _leadershipTransfer.FindBestTarget(latencyTicksMax) is { } successor)
         {
             Protocol.Outbox.Add(new DiskStuck { Term = Protocol.Term });
             StepDown(successor);
@@ -93,12 +93,12 @@ internal sealed class LeaderRole : RoleState
             _ticksSinceQuorumCheck = 0;
             if (!_replicator.CheckQuorumAndReset() && Protocol.Options.CheckQuorum)
             {
-                Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
+                Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
                 return;
             }
         }
         _membership.Tick();
-        _transfer.Tick();
+        _leadershipTransfer.Tick();
         if (++_ticksSinceHeartbeat < Protocol.Options.HeartbeatTicks)
             return;
         _ticksSinceHeartbeat = 0;
@@ -106,20 +106,20 @@ internal sealed class LeaderRole : RoleState
         if (MayQuiesce())
             QuiesceGroup();
         else
-            _reads.StartHeartbeatRound();
+            _readCoordinator.StartHeartbeatRound();
     }
 
     public override void OnPersisted() => Protocol.CommitTo(_replicator.ComputeCommitIndex());
 
     public override void Pump()
     {
-        _reads.Pump();
-        if (!_transfer.IsInProgress)
+        _readCoordinator.Pump();
+        if (!_leadershipTransfer.IsInProgress)
             _membership.Pump();
         _replicator.Pump();
-        _transfer.Pump();
+        _leadershipTransfer.Pump();
         if (_membership.IsLeaderRemoved)
-            StepDown(_transfer.FindBestTarget(latencyTicksMax: null));
+            StepDown(_leadershipTransfer.FindBestTarget(latencyTicksMax: null));
     }
 
     public override ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
@@ -127,34 +127,35 @@ internal sealed class LeaderRole : RoleState
         ProposeStatus status = Admit(proposals);
         if (status != ProposeStatus.Appended)
             return new ProposeResult(status, default, Protocol.Self);
-        LogPosition first = new(Protocol.Term, Protocol.Log.LastIndex.Next);
+        LogPosition firstPosition = new(Protocol.Term, Protocol.Log.LastIndex.Next);
         foreach (ref readonly Proposal proposal in proposals)
             Append(EntryKind.Command, proposal.Payload);
-        return new ProposeResult(ProposeStatus.Appended, first, Protocol.Self);
+        return new ProposeResult(ProposeStatus.Appended, firstPosition, Protocol.Self);
     }
 
     public override ChangeResult ChangeMembership(ReadOnlySpan<MemberChange> changes, ChangeMode mode) =>
-        _transfer.IsInProgress
+        _leadershipTransfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
-            : _membership.Change(changes, mode);
+            : _membership.ChangeMembership(changes, mode);
 
     public override ChangeResult LeaveJoint() =>
-        _transfer.IsInProgress
+        _leadershipTransfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
             : _membership.LeaveJoint();
 
     public override ChangeResult RaiseFormat() =>
-        _transfer.IsInProgress
+        _leadershipTransfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
             : _membership.RaiseFormat();
 
     public override CampaignStatus CampaignNow() => CampaignStatus.LeadsAlready;
 
-    public override TransferStatus TransferLeadership(NodeId target) => _transfer.Start(target);
+    public override TransferStatus TransferLeadership(NodeId target) => _leadershipTransfer.Start(target);
 
-    public override TransferCancelStatus CancelTransfer() => _transfer.Cancel();
+    public override TransferCancelStatus CancelTransfer() => _leadershipTransfer.Cancel();
 
-    public override ReadStatus Read(long requestId) => _reads.Add(new LeaderReadRequest(Protocol.Self, Protocol.Options.Session, requestId));
+    public override ReadStatus Read(long requestId) =>
+        _readCoordinator.Add(new LeaderReadRequest(Protocol.Self, Protocol.Options.Session, requestId));
 
     public override void OnLogRead(LogRange range, ReadOnlyMemory<Entry> entries) => _replicator.OnLogRead(range, entries);
 
@@ -163,8 +164,8 @@ internal sealed class LeaderRole : RoleState
         switch (message.Kind)
         {
             case MessageKind.ReadIndexRequest:
-                ReadIndexRequest read = (ReadIndexRequest)message;
-                return _reads.Add(new LeaderReadRequest(read.From, read.Session, read.Sequence)) == ReadStatus.Waiting
+                ReadIndexRequest readRequest = (ReadIndexRequest)message;
+                return _readCoordinator.Add(new LeaderReadRequest(readRequest.From, readRequest.Session, readRequest.Sequence)) == ReadStatus.Waiting
                     ? ReceiveStatus.Accepted
                     : ReceiveStatus.NotForThisRole;
             case MessageKind.ProposeRequest:
@@ -178,10 +179,10 @@ internal sealed class LeaderRole : RoleState
             default:
                 break;
         }
-        PeerProgress? peer = _replicator.Find(message.From);
+        PeerProgress? peer = _replicator.FindPeer(message.From);
         if (peer is null)
             return ReceiveStatus.UnknownSender;
-        (peer.LastContactAt, peer.HasResponded) = (Protocol.Now, true);
+        (peer.LastContactTick, peer.HasResponded) = (Protocol.CurrentTick, true);
         peer.Availability.OnResponse();
         if (peer.Incarnation != message.Incarnation)
         {
@@ -199,18 +200,18 @@ internal sealed class LeaderRole : RoleState
     }
 
     private bool MayQuiesce() =>
-        Protocol.Quiescence.IsDue
+        Protocol.Quiescence.IsQuiesceDue
         && Protocol.IsFullyApplied
         && Protocol.HasCommittedInTerm
-        && !_transfer.IsInProgress
-        && _reads.IsIdle
+        && !_leadershipTransfer.IsInProgress
+        && _readCoordinator.IsIdle
         && _membership.IsIdle
         && _replicator.AreAllPeersCaughtUp;
 
     // Quiesces the group. The lease ends, because no heartbeats will renew it.
     private void QuiesceGroup()
     {
-        _reads.EndLease();
+        _readCoordinator.RevokeLease();
         _replicator.BroadcastQuiesce();
         Protocol.Quiescence.Quiesce();
     }
@@ -219,41 +220,41 @@ internal sealed class LeaderRole : RoleState
     private void StepDown(NodeId? successor)
     {
         if (successor is { } target)
-            _transfer.Start(target);
-        _transfer.Pump();
-        Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
+            _leadershipTransfer.Start(target);
+        _leadershipTransfer.Pump();
+        Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 
     private ReceiveStatus Receive(PeerProgress peer, AppendResponse response)
     {
         if (response.Match > Protocol.Log.LastIndex)
             return ReceiveStatus.IndexPastEnd;
-        peer.Active = true;
-        if (_replicator.OnAcknowledged(peer, response.Match) && response.Match > Protocol.Commit)
+        peer.IsActive = true;
+        if (_replicator.OnAcknowledged(peer, response.Match) && response.Match > Protocol.CommitIndex)
             Protocol.CommitTo(_replicator.ComputeCommitIndex());
         return ReceiveStatus.Accepted;
     }
 
     private ReceiveStatus Receive(PeerProgress peer, AppendRejection rejection)
     {
-        peer.Active = true;
+        peer.IsActive = true;
         LogIndex matchHint = Protocol.Log.LastPossibleMatch(rejection.Hint).Index;
         return peer.OnRejected(rejection.Previous, matchHint) ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
     }
 
     private ReceiveStatus Receive(PeerProgress peer, HeartbeatResponse response)
     {
-        if (response.Round > _reads.Round)
+        if (response.Round > _readCoordinator.HeartbeatRound)
             return ReceiveStatus.Malformed;
-        peer.Active = true;
+        peer.IsActive = true;
         peer.AcknowledgedRound = Math.Max(peer.AcknowledgedRound, response.Round);
-        _reads.CompleteConfirmedReads();
+        _readCoordinator.CompleteConfirmedReads();
         return ReceiveStatus.Accepted;
     }
 
     private static ReceiveStatus ReceiveSnapshotReport(PeerProgress peer)
     {
-        peer.Active = true;
+        peer.IsActive = true;
         if (peer.State != PeerState.Snapshot)
             return ReceiveStatus.Stale;
         // If the transfer failed, the next heartbeat repeats the offer, as it does when no report arrives.
@@ -268,12 +269,12 @@ internal sealed class LeaderRole : RoleState
         for (int i = 0; i < proposals.Length; i++)
         {
             // Record rejected proposals too. A duplicate must not be appended later, because the proposer may retry under a new ID.
-            ReadOnlySpan<Proposal> single = proposals.Slice(i, 1);
-            ProposeStatus status = Admit(single);
-            if (!_deduplicator.TryMarkSeen(request.From, request.Session, single[0].RequestId))
+            ReadOnlySpan<Proposal> singleProposal = proposals.Slice(i, 1);
+            ProposeStatus status = Admit(singleProposal);
+            if (!_deduplicator.TryMarkSeen(request.From, request.Session, singleProposal[0].RequestId))
                 continue;
-            LogPosition position = status == ProposeStatus.Appended ? Append(EntryKind.Command, single[0].Payload) : default;
-            results.Add(new ProposalResult(single[0].RequestId, status, position, Protocol.Self));
+            LogPosition position = status == ProposeStatus.Appended ? Append(EntryKind.Command, singleProposal[0].Payload) : default;
+            results.Add(new ProposalResult(singleProposal[0].RequestId, status, position, Protocol.Self));
         }
         if (results.Count == 0)
             return ReceiveStatus.Stale;
@@ -288,7 +289,7 @@ internal sealed class LeaderRole : RoleState
 
     private ProposeStatus Admit(ReadOnlySpan<Proposal> proposals)
     {
-        if (_transfer.IsInProgress)
+        if (_leadershipTransfer.IsInProgress)
             return ProposeStatus.Transferring;
         foreach (ref readonly Proposal proposal in proposals)
         {

@@ -30,7 +30,7 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
         if (target == _target)
             return TransferStatus.Started;
         // Allow time for the target to flush its log and its vote. Writes wait meanwhile, so allow no more than this leader's own flush latency.
-        int flushTicks = Math.Min(protocol.DiskLatency.CompletedWriteTicks, replicator.Find(target)?.Latency.CompletedWriteTicks ?? 0);
+        int flushTicks = Math.Min(protocol.DiskLatency.CompletedWriteTicks, replicator.FindPeer(target)?.Latency.CompletedWriteTicks ?? 0);
         (_target, _ticksLeft, _isTimeoutNowSent) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowanceTicks(flushTicks), false);
         return TransferStatus.Started;
     }
@@ -48,14 +48,14 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
     /// </summary>
     public NodeId? FindBestTarget(int? latencyTicksMax)
     {
-        PeerProgress? best = null;
+        PeerProgress? bestPeer = null;
         foreach (PeerProgress peer in replicator.Peers)
         {
-            bool isEligible = latencyTicksMax is { } ticks ? Replicator.RespondsWithin(peer, ticks) : peer.Active;
-            if (MayLead(peer.Id) && isEligible && (best is null || peer.Match > best.Match))
-                best = peer;
+            bool isEligible = latencyTicksMax is { } ticks ? Replicator.RespondsWithin(peer, ticks) : peer.IsActive;
+            if (MayLead(peer.Id) && isEligible && (bestPeer is null || peer.MatchIndex > bestPeer.MatchIndex))
+                bestPeer = peer;
         }
-        return best?.Id;
+        return bestPeer?.Id;
     }
 
     public void Tick()
@@ -72,9 +72,9 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
 
     public void Pump()
     {
-        if (!IsInProgress || _isTimeoutNowSent || replicator.Find(_target) is not { } peer)
+        if (!IsInProgress || _isTimeoutNowSent || replicator.FindPeer(_target) is not { } peer)
             return;
-        if (peer.Match != protocol.Log.LastIndex)
+        if (peer.MatchIndex != protocol.Log.LastIndex)
             return;
         _isTimeoutNowSent = true;
         MayBeDeposed = true;

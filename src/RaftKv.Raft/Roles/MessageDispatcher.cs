@@ -26,9 +26,9 @@ internal sealed class MessageDispatcher(Protocol protocol)
     }
 
     /// <inheritdoc cref="RaftCore.RespondWhileInstalling"/>
-    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat) =>
+    public HeartbeatResponse? RespondDuringSnapshotInstall(Heartbeat heartbeat) =>
         Validate(heartbeat) == ReceiveStatus.Accepted && heartbeat.Term == protocol.Term && protocol.Role is FollowerRole follower
-            ? follower.RespondWhileInstalling(heartbeat)
+            ? follower.RespondDuringSnapshotInstall(heartbeat)
             : null;
 
     private ReceiveStatus Validate(Message message)
@@ -68,8 +68,8 @@ internal sealed class MessageDispatcher(Protocol protocol)
             return RespondToStale(message);
         if (message.Term > protocol.Term)
         {
-            bool fromLeader = message.Kind is MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer;
-            protocol.Become(Role.Follower, message.Term, fromLeader ? message.From : NodeId.None);
+            bool isFromLeader = message.Kind is MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer;
+            protocol.TransitionTo(Role.Follower, message.Term, isFromLeader ? message.From : NodeId.None);
         }
         return protocol.Role.Receive(message);
     }
@@ -103,7 +103,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
     {
         if (!response.Granted && response.Term > protocol.Term)
         {
-            protocol.Become(Role.Follower, response.Term, NodeId.None);
+            protocol.TransitionTo(Role.Follower, response.Term, NodeId.None);
             return ReceiveStatus.Accepted;
         }
         return protocol.Role is PreCandidateRole preCandidate ? preCandidate.Receive(response) : ReceiveStatus.Stale;
@@ -116,7 +116,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
     private ReceiveStatus RespondToStale(Message message)
     {
         if (message.Kind is MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer)
-            protocol.Send(protocol.Messages.RentHeartbeatResponse(message.From, protocol.Term, round: 0));
+            protocol.Send(protocol.MessagePool.RentHeartbeatResponse(message.From, protocol.Term, round: 0));
         else if (message is ProposeRequest request)
             protocol.Role.RefuseProposals(request);
         return ReceiveStatus.Stale;

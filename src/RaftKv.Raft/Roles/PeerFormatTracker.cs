@@ -5,17 +5,17 @@ namespace RaftKv.Raft.Roles;
 /// <summary>The log formats that peers have reported as supported, on connections that are still open.</summary>
 internal sealed class PeerFormatTracker(Protocol protocol)
 {
-    private IReadOnlyDictionary<NodeId, LogFormatRange> _reported = new SortedList<NodeId, LogFormatRange>();
+    private IReadOnlyDictionary<NodeId, LogFormatRange> _reportedFormats = new SortedList<NodeId, LogFormatRange>();
 
     /// <summary>Replaces all earlier reports.</summary>
-    public void Update(IReadOnlyDictionary<NodeId, LogFormatRange> formats) => _reported = formats;
+    public void Update(IReadOnlyDictionary<NodeId, LogFormatRange> formats) => _reportedFormats = formats;
 
     /// <summary>Returns the formats that a member supports, or null if it has not reported them.</summary>
     public LogFormatRange? FormatsOf(NodeId node)
     {
         if (node == protocol.Self)
             return protocol.Options.Formats;
-        return _reported.TryGetValue(node, out LogFormatRange formats) ? formats : null;
+        return _reportedFormats.TryGetValue(node, out LogFormatRange formats) ? formats : null;
     }
 
     /// <summary>Whether a member supports the active format. A member without a report is assumed to support only the first format.</summary>
@@ -25,8 +25,8 @@ internal sealed class PeerFormatTracker(Protocol protocol)
     /// Whether a voter is an initial member that has never responded to a leader. Voters added later had to catch up first, so their disk identities
     /// are recorded.
     /// </summary>
-    public bool IsNeverSeenVoter(NodeId node) => protocol.Configuration is var members && members.IncarnationOf(protocol.Self) != 0
-        && members.IsVoter(node) && !members.IsWitness(node) && members.IncarnationOf(node) == 0;
+    public bool IsNeverSeenVoter(NodeId node) => protocol.Configuration is var configuration && configuration.IncarnationOf(protocol.Self) != 0
+        && configuration.IsVoter(node) && !configuration.IsWitness(node) && configuration.IncarnationOf(node) == 0;
 
     /// <summary>Returns the newest format that every member has reported as supported, or null if it is not newer than the active format.</summary>
     /// <param name="ignoreNeverSeen">
@@ -35,8 +35,8 @@ internal sealed class PeerFormatTracker(Protocol protocol)
     public LogFormat? FindNewerFormat(bool ignoreNeverSeen = false)
     {
         Configuration configuration = protocol.Configuration;
-        LogFormat newest = protocol.Options.Formats.Max;
-        if (newest == configuration.Format)
+        LogFormat newestFormat = protocol.Options.Formats.Max;
+        if (newestFormat == configuration.Format)
             return null;
         NodeId[] members = configuration.Members();
         if (ignoreNeverSeen)
@@ -49,10 +49,10 @@ internal sealed class PeerFormatTracker(Protocol protocol)
         {
             if (FormatsOf(member) is not { } formats)
                 return null;
-            newest = LogFormat.Lower(newest, formats.Max);
+            newestFormat = LogFormat.Lower(newestFormat, formats.Max);
         }
-        bool isNewer = newest != configuration.Format && newest.IsAtLeast(configuration.Format);
-        bool isSupported = Array.TrueForAll(members, member => FormatsOf(member) is not { } formats || formats.Covers(newest));
-        return isNewer && isSupported ? newest : null;
+        bool isNewer = newestFormat != configuration.Format && newestFormat.IsAtLeast(configuration.Format);
+        bool isSupported = Array.TrueForAll(members, member => FormatsOf(member) is not { } formats || formats.Covers(newestFormat));
+        return isNewer && isSupported ? newestFormat : null;
     }
 }

@@ -54,8 +54,8 @@ internal sealed class PreCandidateRole(Protocol protocol, VoteTally? votes) : Ca
         Invariant.Check(Protocol.Role == this);
         VoteResult result = _preVotes.RecordVote(voter, granted, Protocol.Configuration);
         if (result == VoteResult.Won)
-            Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None);
+            Protocol.TransitionTo(Role.Candidate, Protocol.Term.Next, NodeId.None);
         else if (result == VoteResult.Lost)
-            Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
+            Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 }

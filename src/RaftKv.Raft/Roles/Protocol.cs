@@ -15,8 +15,8 @@ internal sealed class Protocol
     // The last index that has been found, since startup, to match the log of this term's leader.
     private LogIndex _matchedIndex;
     private long _readSequence;
-    private long _leaderContactAt;
-    private long _refusedShorterLogAt = long.MinValue / 2;
+    private long _lastLeaderContactTick;
+    private long _refusedShorterLogAtTick = long.MinValue / 2;
     private WriteLatencyEstimator _diskLatency;
 
     // Whether there was room for new entries at any time since the last tick.
@@ -26,17 +26,17 @@ internal sealed class Protocol
     public Protocol(RaftOptions options, RaftRestore restored, SplittableRandom random)
     {
         Options = options;
-        Messages = new MessagePool(options);
-        Outbox = new ReadyOutbox(Messages);
+        MessagePool = new MessagePool(options);
+        Outbox = new ReadyOutbox(MessagePool);
         _random = random;
         Log = new RaftLog(restored);
         Configurations = new ConfigurationHistory(restored);
-        Applier = new ApplyWindow(LogIndex.Max(restored.Applied, restored.Base.Index), options.ApplyBytesMax);
+        ApplyWindow = new ApplyWindow(LogIndex.Max(restored.Applied, restored.Base.Index), options.ApplyBytesMax);
         Term = _restoredTerm = restored.HardState.Term;
         VotedFor = restored.HardState.VotedFor;
-        Commit = LogIndex.Max(LogIndex.Min(restored.HardState.Commit, restored.Last), Applier.Applied);
-        Invariant.Check(Commit <= restored.Last && Log.Last.Term <= Term);
-        Log.OnCommitted(Commit);
+        CommitIndex = LogIndex.Max(LogIndex.Min(restored.HardState.Commit, restored.Last), ApplyWindow.AppliedIndex);
+        Invariant.Check(CommitIndex <= restored.Last && Log.Last.Term <= Term);
+        Log.OnCommitted(CommitIndex);
         Limits = options.EntryLimits;
         Log.SetWindowTarget(Limits.WindowBytes);
         _hardState = new HardStateTracker(restored.HardState);
@@ -57,9 +57,9 @@ internal sealed class Protocol
 
     public ConfigurationHistory Configurations { get; }
 
-    public ApplyWindow Applier { get; }
+    public ApplyWindow ApplyWindow { get; }
 
-    public MessagePool Messages { get; }
+    public MessagePool MessagePool { get; }
 
     public ReadyOutbox Outbox { get; }
 
@@ -82,7 +82,7 @@ internal sealed class Protocol
     /// <summary>The last leader that timed out or whose process was gone, unless it has sent a message since.</summary>
     public NodeId LostLeader { get; set; }
 
-    public LogIndex Commit { get; private set; }
+    public LogIndex CommitIndex { get; private set; }
 
     /// <summary>
     /// The forwarded proposals that this member received as the leader of this term. Null if it has not led this term since startup.
@@ -90,14 +90,14 @@ internal sealed class Protocol
     public ProposalDeduplicator? Deduplicator { private get; set; }
 
     /// <summary>Ticks since the start.</summary>
-    public long Now { get; private set; }
+    public long CurrentTick { get; private set; }
 
     /// <summary>
     /// Whether this member must refuse to vote because a leader may hold a lease (thesis 6.4.1). That lasts for an election timeout after a leader's
     /// message, even across term and role changes. It also applies after startup, because the promise is not persisted. An earlier vote could elect a
     /// new leader while the old leader still serves reads.
     /// </summary>
-    public bool WithholdsVotes => Options.LeaseReads && Now - _leaderContactAt < Options.ElectionTicks;
+    public bool WithholdsVotes => Options.LeaseReads && CurrentTick - _lastLeaderContactTick < Options.ElectionTicks;
 
     /// <summary>
     /// Whether the disk has completed no pending write for an election timeout. Time without room for new entries counts too: if other groups have
@@ -118,7 +118,7 @@ internal sealed class Protocol
     /// The randomized election timeout (Raft 5.2). With n = ElectionTicks, it is in [n, 1.5 n) while a leader is known, for fast failover. Otherwise
     /// it is in [n, 2 n), so that split votes resolve.
     /// </summary>
-    public int ElectionTimeout =>
+    public int ElectionTimeoutTicks =>
         Options.ElectionTicks + (Leader == NodeId.None ? _jitterTicks : _jitterTicks / 2) + Options.ElectionDelayTicks;
 
     public NodeId Self => Options.Self;
@@ -126,11 +126,11 @@ internal sealed class Protocol
     public Configuration Configuration => Configurations.Current;
 
     /// <summary>Whether an entry of this term is committed. Until then, a leader's commit index may lag behind its predecessor's (Raft 8).</summary>
-    public bool HasCommittedInTerm => Log.TermAt(Commit) == Term;
+    public bool HasCommittedInTerm => Log.TermAt(CommitIndex) == Term;
 
     /// <summary>Whether the whole log is durable, committed and applied on this member.</summary>
     public bool IsFullyApplied =>
-        Applier.Applied == Log.LastIndex && Log.DurableIndex == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsInProgress;
+        ApplyWindow.AppliedIndex == Log.LastIndex && Log.DurableIndex == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsInProgress;
 
     /// <summary>
     /// Whether this member may campaign. Two kinds of non-voter may campaign too, because otherwise no member might be able to win. The first is a
@@ -138,14 +138,14 @@ internal sealed class Protocol
     /// that does not know of its promotion, but has a more up-to-date log than the candidates that need its vote. Traces: demoted_leader_returns,
     /// learner_is_needed.
     /// </summary>
-    public bool MayLead => (Configuration.IsVoter(Self) || Configurations.At(Commit).IsVoter(Self) || IsNeededAsCandidate)
+    public bool MayLead => (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || IsNeededAsCandidate)
         && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsUnadmitted && Log.LastIndex >= RequiredLogIndex;
 
     /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
     public LogIndex RequiredLogIndex { get; private set; }
 
     // Whether this member recently refused a candidate whose log is behind. Such a candidate retries within two election timeouts.
-    private bool IsNeededAsCandidate => Now - _refusedShorterLogAt <= 2 * Options.ElectionTicks;
+    private bool IsNeededAsCandidate => CurrentTick - _refusedShorterLogAtTick <= 2 * Options.ElectionTicks;
 
     /// <summary>
     /// Whether this member has no configuration yet, or its configuration records a different disk identity for it. It must then neither vote nor
@@ -162,25 +162,25 @@ internal sealed class Protocol
     /// <summary>Whether new entries are rejected because too many bytes wait for the disk.</summary>
     public bool IsWriteBacklogFull => Log.UnwrittenBytes >= Limits.UnwrittenBytes;
 
-    public bool HasUnwritten => Log.HasUnwritten || _hardState.MustWrite(Term, VotedFor);
+    public bool HasUnwrittenState => Log.HasUnwrittenEntries || _hardState.MustWrite(Term, VotedFor);
 
     public bool IsWriting => Log.IsWriting || _hardState.IsWriting;
 
     public void OnLeaderContact()
     {
-        _leaderContactAt = Now;
+        _lastLeaderContactTick = CurrentTick;
         EarlyElection.End();
     }
 
     /// <summary>Records that a candidate counted on this member as a voter, but was refused because its log is behind.</summary>
-    public void OnRefusedShorterLog() => _refusedShorterLogAt = Now;
+    public void OnRefusedShorterLog() => _refusedShorterLogAtTick = CurrentTick;
 
     /// <summary>Sets <see cref="RequiredLogIndex"/>, and ends this member's campaign if its log is shorter.</summary>
-    public void RequireLog(LogIndex through)
+    public void RequireLogThrough(LogIndex index)
     {
-        RequiredLogIndex = through;
-        if (Role is CampaignRole && Log.LastIndex < through)
-            Become(Raft.Role.Follower, Term, NodeId.None);
+        RequiredLogIndex = index;
+        if (Role is CampaignRole && Log.LastIndex < index)
+            TransitionTo(Raft.Role.Follower, Term, NodeId.None);
     }
 
     /// <summary>Returns a number that increases until the member restarts.</summary>
@@ -190,11 +190,11 @@ internal sealed class Protocol
     /// Performs every role transition. A new term is persisted before any message of that term is sent. Otherwise a restart could take the member
     /// back to an earlier term (Raft figure 2).
     /// </summary>
-    public void Become(Role next, Term term, NodeId leader, bool isLeadershipTransfer = false)
+    public void TransitionTo(Role nextRole, Term term, NodeId leader, bool isLeadershipTransfer = false)
     {
-        Role previous = Role.Kind;
+        Role previousRole = Role.Kind;
         Invariant.Check(term >= Term);
-        Invariant.Check(IsLegalTransition(previous, next));
+        Invariant.Check(IsLegalTransition(previousRole, nextRole));
         Role.Leave();
         if (term > Term)
         {
@@ -202,15 +202,15 @@ internal sealed class Protocol
             EarlyElection.End();
         }
         RandomizeTimeout();
-        Role = next switch
+        Role = nextRole switch
         {
             Raft.Role.Follower => new FollowerRole(this),
             Raft.Role.PreCandidate => new PreCandidateRole(this, (Role as CampaignRole)?.Votes),
             Raft.Role.Candidate => new CandidateRole(this, isLeadershipTransfer),
             _ => new LeaderRole(this),
         };
-        if (previous != next)
-            Outbox.Add(new RoleChanged { Term = Term, Previous = previous, Current = next });
+        if (previousRole != nextRole)
+            Outbox.Add(new RoleChanged { Term = Term, Previous = previousRole, Current = nextRole });
         SetLeader(leader);
         Role.Enter();
     }
@@ -235,8 +235,8 @@ internal sealed class Protocol
         Log.Append(entry);
         if (entry.Kind != EntryKind.Configuration)
             return;
-        bool decoded = ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration);
-        Invariant.Check(decoded);
+        bool isDecoded = ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration);
+        Invariant.Check(isDecoded);
         // Fault on a foreign cluster identity, as the last defense against a leader from another cluster. Continuing would mix two histories.
         Invariant.Check(
             Configuration.Identity == 0 || configuration.Identity == 0 || configuration.Identity == Configuration.Identity,
@@ -247,7 +247,7 @@ internal sealed class Protocol
 
     public void TruncateFrom(LogIndex index)
     {
-        Invariant.Check(index > Commit);
+        Invariant.Check(index > CommitIndex);
         Log.TruncateFrom(index);
         if (Configurations.TruncateFrom(index))
             OnConfigurationChanged();
@@ -256,25 +256,25 @@ internal sealed class Protocol
     public void CommitTo(LogIndex index)
     {
         Invariant.Check(index <= Log.LastIndex);
-        if (index <= Commit)
+        if (index <= CommitIndex)
             return;
         // Persist the commit index once the group identity is committed, so that the next start knows its cluster without contacting a peer.
-        if (Commit < Configurations.IdentityEntryIndex && index >= Configurations.IdentityEntryIndex)
+        if (CommitIndex < Configurations.IdentityEntryIndex && index >= Configurations.IdentityEntryIndex)
             _hardState.ForceCommitWrite();
-        Commit = index;
-        Log.OnCommitted(Commit);
+        CommitIndex = index;
+        Log.OnCommitted(CommitIndex);
     }
 
     /// <summary>Sets the memory limits. Returns true if the new limits release entries that were waiting to be applied.</summary>
     public bool SetLimits(in EntryLimits limits)
     {
-        bool wasThrottled = Applier.IsThrottled(Log, Commit);
+        bool wasThrottled = ApplyWindow.IsThrottled(Log, CommitIndex);
         Limits = limits;
-        Applier.BytesMax = limits.ApplyBytes;
+        ApplyWindow.BytesMax = limits.ApplyBytes;
         Log.SetWindowTarget(limits.WindowBytes);
         _hadCapacity |= !IsWriteBacklogFull;
         ShrinkWindow();
-        return wasThrottled && !Applier.IsThrottled(Log, Commit);
+        return wasThrottled && !ApplyWindow.IsThrottled(Log, CommitIndex);
     }
 
     /// <summary>Records that the log matches the current leader's log up to an index.</summary>
@@ -291,8 +291,8 @@ internal sealed class Protocol
     /// Whether this member may have appended a forwarded proposal while it was the leader of this term. A duplicate of the request can arrive after
     /// it has stepped down.
     /// </summary>
-    public bool MayHaveAppended(NodeId origin, long session, long requestId) =>
-        Deduplicator is { } deduplicator && deduplicator.MayHaveSeen(origin, session, requestId);
+    public bool MayHaveAppended(NodeId origin, long sessionId, long requestId) =>
+        Deduplicator is { } deduplicator && deduplicator.MayHaveSeen(origin, sessionId, requestId);
 
     /// <summary>Creates the header for a message from this member. The term defaults to the current term.</summary>
     public MessageHeader HeaderTo(NodeId to, Term? term = null) => new(Options.Group, Self, to, term ?? Term, Options.Incarnation);
@@ -311,37 +311,37 @@ internal sealed class Protocol
     /// </summary>
     public void SendAfterPersist(Message message) => Outbox.SendAfterPersist(message);
 
-    public bool HasApplyBatch => Applier.HasBatch(Log, Commit);
+    public bool HasApplyBatch => ApplyWindow.HasBatch(Log, CommitIndex);
 
     /// <summary>Adds the data to persist and the entries to apply to a Ready.</summary>
     public void FillReady(Ready ready)
     {
-        if (HasUnwritten)
-            ready.SetPersist(Log, _hardState.TakeIfChanged(ready.Number, new HardState(Term, VotedFor, Commit)));
+        if (HasUnwrittenState)
+            ready.SetPersistBatch(Log, _hardState.TakeIfChanged(ready.Number, new HardState(Term, VotedFor, CommitIndex)));
         else if (!IsWriting)
             ready.SendDeferredMessagesNow();
         if (HasApplyBatch)
-            ready.SetApply(Applier.TakeBatch(Log, Commit));
+            ready.SetEntriesToApply(ApplyWindow.TakeBatch(Log, CommitIndex));
         ShrinkWindow();
     }
 
     public void Tick()
     {
         // Time advances during quiescence too, so that leases and vote promises expire.
-        Now++;
+        CurrentTick++;
         if (Quiescence.IsQuiesced)
             return;
         Quiescence.Tick();
         _diskLatency.Tick(isWaiting: IsWriting || !_hadCapacity);
         _hadCapacity = !IsWriteBacklogFull;
-        Applier.Tick();
+        ApplyWindow.Tick();
         Role.Tick();
     }
 
     public void Pump()
     {
         Role.Pump();
-        if (Applier.NextRangeToRead(Log, Commit) is { } range)
+        if (ApplyWindow.NextRangeToRead(Log, CommitIndex) is { } range)
             Outbox.Add(range);
     }
 
@@ -349,13 +349,13 @@ internal sealed class Protocol
     {
         if (!IsStillInLog(range, entries.Span))
             return;
-        Applier.OnEntriesRead(range, entries);
+        ApplyWindow.OnEntriesRead(range, entries);
         Role.OnLogRead(range, entries);
     }
 
     public void CompactTo(LogPosition newBase)
     {
-        Invariant.Check(newBase.Index <= Applier.Applied);
+        Invariant.Check(newBase.Index <= ApplyWindow.AppliedIndex);
         if (newBase.Index <= Log.Base.Index)
             return;
         Configurations.CompactTo(newBase.Index);
@@ -367,7 +367,7 @@ internal sealed class Protocol
     /// of that term first, or its log would be ahead of its own term. Trace: snapshot_from_a_later_term.
     /// </summary>
     public bool ShouldInstallSnapshot(LogPosition position) =>
-        position.Term <= Term && position.Index > Commit && Role.Kind != Raft.Role.Leader;
+        position.Term <= Term && position.Index > CommitIndex && Role.Kind != Raft.Role.Leader;
 
     /// <summary>
     /// Updates the log after a snapshot was installed. If the log contains the snapshot's last position, the later entries are kept. Otherwise the
@@ -391,9 +391,9 @@ internal sealed class Protocol
             Log.ResetTo(position);
             OnConfigurationChanged();
         }
-        Commit = position.Index;
-        Log.OnCommitted(Commit);
-        Applier.ResetTo(position.Index);
+        CommitIndex = position.Index;
+        Log.OnCommitted(CommitIndex);
+        ApplyWindow.ResetTo(position.Index);
         SnapshotReceiver.OnInstalled(position);
     }
 
@@ -404,14 +404,15 @@ internal sealed class Protocol
     public bool OnPersisted(long readyNumber)
     {
         _diskLatency.OnWriteCompleted();
-        bool logAdvanced = Log.OnPersisted(readyNumber);
-        bool voteWritten = _hardState.OnPersisted(readyNumber);
-        if (!logAdvanced && !voteWritten)
+        bool hasLogAdvanced = Log.OnPersisted(readyNumber);
+        bool isVoteWritten = _hardState.OnPersisted(readyNumber);
+        if (!hasLogAdvanced && !isVoteWritten)
             return false;
         ShrinkWindow();
-        (RoleState role, LogIndex commit) = (Role, Commit);
+        (RoleState role, LogIndex commitIndex) = (Role, CommitIndex);
         Role.OnPersisted();
-        return voteWritten || role != Role || commit != Commit || Configuration.Witnesses.Length > 0 || !Log.InWindow(Applier.HandedOutIndex.Next);
+        return isVoteWritten || role != Role || commitIndex != CommitIndex || Configuration.Witnesses.Length > 0
+            || !Log.IsInMemory(ApplyWindow.HandedOutIndex.Next);
     }
 
     private static bool IsLegalTransition(Role from, Role to) => (from, to) switch
@@ -437,7 +438,7 @@ internal sealed class Protocol
     // to be committed or applied have a higher limit, because they would soon have to be read back.
     private void ShrinkWindow()
     {
-        Log.ShrinkWindow(Limits.WindowBytes, Applier.HandedOutIndex);
+        Log.ShrinkWindow(Limits.WindowBytes, ApplyWindow.HandedOutIndex);
         Log.ShrinkWindow(Limits.WindowBytes + Limits.ApplyBytes, Log.DurableIndex);
     }
 

@@ -9,10 +9,10 @@ internal sealed class ProtocolInvariantChecker(Protocol protocol)
 
     public void Run()
     {
-        _logChecker.Run(protocol.Log, protocol.Commit);
-        Invariant.Check(protocol.Commit <= protocol.Log.LastIndex && protocol.Log.Last.Term <= protocol.Term);
-        protocol.Configurations.Audit(protocol.Log);
-        protocol.Applier.Audit(protocol.Log, protocol.Commit);
-        (protocol.Role as LeaderRole)?.Replicator.Audit();
+        _logChecker.Run(protocol.Log, protocol.CommitIndex);
+        Invariant.Check(protocol.CommitIndex <= protocol.Log.LastIndex && protocol.Log.Last.Term <= protocol.Term);
+        protocol.Configurations.CheckInvariants(protocol.Log);
+        protocol.ApplyWindow.CheckInvariants(protocol.Log, protocol.CommitIndex);
+        (protocol.Role as LeaderRole)?.Replicator.CheckInvariants();
     }
 }

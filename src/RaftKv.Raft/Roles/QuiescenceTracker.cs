@@ -9,7 +9,7 @@ internal sealed class QuiescenceTracker(Protocol protocol)
     public bool IsQuiesced { get; private set; }
 
     /// <summary>Whether the member has been idle for <see cref="RaftOptions.QuiesceTicks"/>.</summary>
-    public bool IsDue => protocol.Options.QuiesceTicks > 0 && _idleTicks >= protocol.Options.QuiesceTicks;
+    public bool IsQuiesceDue => protocol.Options.QuiesceTicks > 0 && _idleTicks >= protocol.Options.QuiesceTicks;
 
     public void Tick() => _idleTicks++;
 

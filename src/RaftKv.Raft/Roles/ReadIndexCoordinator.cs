@@ -13,14 +13,14 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
     private readonly LeaderReadQueue _reads = new();
 
     /// <summary>The latest heartbeat round.</summary>
-    public long Round { get; private set; } = 1;
+    public long HeartbeatRound { get; private set; } = 1;
 
     public ReadStatus Add(LeaderReadRequest read)
     {
         if (_reads.Count >= protocol.Options.PendingReadsMax)
             return ReadStatus.Busy;
         if (MayServeByLease)
-            Respond(read, protocol.Commit);
+            Respond(read, protocol.CommitIndex);
         else
             _reads.Add(read);
         return ReadStatus.Waiting;
@@ -34,17 +34,17 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
     {
         if (!_reads.CanStartRound || !protocol.HasCommittedInTerm)
             return;
-        _reads.StartRound(Round + 1, protocol.Commit);
+        _reads.StartRound(HeartbeatRound + 1, protocol.CommitIndex);
         StartHeartbeatRound();
     }
 
     /// <summary>Sends heartbeats with a new round number.</summary>
     public void StartHeartbeatRound()
     {
-        Round++;
+        HeartbeatRound++;
         if (protocol.Options.LeaseReads)
-            _lease.OnRoundSent(Round);
-        replicator.BroadcastHeartbeat(Round);
+            _lease.OnRoundSent(HeartbeatRound);
+        replicator.BroadcastHeartbeat(HeartbeatRound);
         CompleteConfirmedReads();
     }
 
@@ -53,11 +53,11 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
     {
         if (_reads.Count == 0 && !protocol.Options.LeaseReads)
             return;
-        long confirmedRound = replicator.ConfirmedRound(Round);
+        long confirmedRound = replicator.ConfirmedRound(HeartbeatRound);
         if (protocol.Options.LeaseReads)
             _lease.OnRoundConfirmed(confirmedRound);
-        (List<LeaderReadRequest> served, LogIndex index) = _reads.TakeConfirmed(confirmedRound);
-        foreach (LeaderReadRequest read in served)
+        (List<LeaderReadRequest> confirmedReads, LogIndex index) = _reads.TakeConfirmed(confirmedRound);
+        foreach (LeaderReadRequest read in confirmedReads)
             Respond(read, index);
     }
 
@@ -72,7 +72,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
 
     public bool IsIdle => _reads.Count == 0;
 
-    public void EndLease() => _lease.End();
+    public void RevokeLease() => _lease.Revoke();
 
     public bool MayServeByLease =>
         protocol.Options is { LeaseReads: true, CheckQuorum: true }
@@ -90,7 +90,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
         protocol.Send(new ReadIndexResponse
         {
             Header = protocol.HeaderTo(read.From),
-            Session = read.Session,
+            Session = read.SessionId,
             Sequence = read.RequestNumber,
             Index = index,
         });

@@ -22,9 +22,9 @@ internal sealed class Replicator
 
     public ReadOnlySpan<PeerProgress> Peers => _peers;
 
-    public WitnessPolicy Witnesses => new(_protocol, this);
+    public WitnessPolicy WitnessPolicy => new(_protocol, this);
 
-    public PeerProgress? Find(NodeId id)
+    public PeerProgress? FindPeer(NodeId id)
     {
         foreach (PeerProgress peer in _peers)
         {
@@ -42,8 +42,8 @@ internal sealed class Replicator
         {
             if (member == _protocol.Self)
                 continue;
-            PeerProgress peer = Find(member)
-                ?? new PeerProgress(member, _protocol.Log.LastIndex.Next, _protocol.Options) { LastContactAt = _protocol.Now };
+            PeerProgress peer = FindPeer(member)
+                ?? new PeerProgress(member, _protocol.Log.LastIndex.Next, _protocol.Options) { LastContactTick = _protocol.CurrentTick };
             peer.IsWitness = _protocol.Configuration.IsWitness(member);
             peers.Add(peer);
         }
@@ -52,7 +52,7 @@ internal sealed class Replicator
     }
 
     /// <summary>Discards the progress of a member that lost its disk.</summary>
-    public void Forget(NodeId id)
+    public void ForgetPeer(NodeId id)
     {
         _peers = Array.FindAll(_peers, peer => peer.Id != id);
         _acks = new Ack[_peers.Length + 1];
@@ -66,22 +66,22 @@ internal sealed class Replicator
     {
         Span<Ack> acks = _acks;
         for (int i = 0; i < _peers.Length; i++)
-            acks[i] = new Ack(_peers[i].Id, _peers[i].Match);
+            acks[i] = new Ack(_peers[i].Id, _peers[i].MatchIndex);
         // The leader writes in parallel with its followers, so its own copy counts only once it is durable (thesis 10.2.1).
         acks[^1] = new Ack(_protocol.Self, _protocol.Log.DurableIndex);
         LogIndex quorumIndex = JointQuorum.CommittedIndex(_protocol.Configuration, acks);
         bool isFromCurrentTerm = _protocol.Log.TermAt(quorumIndex) == _protocol.Term;
-        return quorumIndex > _protocol.Commit && isFromCurrentTerm ? quorumIndex : _protocol.Commit;
+        return quorumIndex > _protocol.CommitIndex && isFromCurrentTerm ? quorumIndex : _protocol.CommitIndex;
     }
 
     /// <summary>The last round that a quorum has echoed; the leader itself echoes at once.</summary>
     public long ConfirmedRound(long round)
     {
-        Span<Ack> echoes = _acks;
+        Span<Ack> roundAcks = _acks;
         for (int i = 0; i < _peers.Length; i++)
-            echoes[i] = new Ack(_peers[i].Id, new LogIndex(_peers[i].AcknowledgedRound));
-        echoes[^1] = new Ack(_protocol.Self, new LogIndex(round));
-        return JointQuorum.CommittedIndex(_protocol.Configuration, echoes).Value;
+            roundAcks[i] = new Ack(_peers[i].Id, new LogIndex(_peers[i].AcknowledgedRound));
+        roundAcks[^1] = new Ack(_protocol.Self, new LogIndex(round));
+        return JointQuorum.CommittedIndex(_protocol.Configuration, roundAcks).Value;
     }
 
     /// <summary>
@@ -94,8 +94,8 @@ internal sealed class Replicator
         ballots[^1] = new Ballot(_protocol.Self, Granted: true);
         for (int i = 0; i < _peers.Length; i++)
         {
-            ballots[i] = new Ballot(_peers[i].Id, _peers[i].Active);
-            (_peers[i].WasActive, _peers[i].Active) = (_peers[i].Active, false);
+            ballots[i] = new Ballot(_peers[i].Id, _peers[i].IsActive);
+            (_peers[i].WasActive, _peers[i].IsActive) = (_peers[i].IsActive, false);
         }
         return JointQuorum.VoteResult(_protocol.Configuration, ballots) == VoteResult.Won;
     }
@@ -119,9 +119,9 @@ internal sealed class Replicator
         foreach (PeerProgress peer in _peers)
         {
             peer.Tick();
-            if (_protocol.Now - peer.LastContactAt >= timeoutTicks)
-                peer.Availability.MarkLost();
-            peer.Availability.Tick(peer.Match, _protocol.Log.DurableIndex, roundTicksMax);
+            if (_protocol.CurrentTick - peer.LastContactTick >= timeoutTicks)
+                peer.Availability.MarkUnreachable();
+            peer.Availability.Tick(peer.MatchIndex, _protocol.Log.DurableIndex, roundTicksMax);
         }
     }
 
@@ -134,7 +134,7 @@ internal sealed class Replicator
     /// <summary>Whether every peer has responded since the last quorum check and has the whole log.</summary>
     public bool AreAllPeersCaughtUp =>
         Array.TrueForAll(_peers, peer =>
-            peer is { State: PeerState.Replicate, Active: true } && peer.Match == _protocol.Log.LastIndex && peer.Inflight.Count == 0
+            peer is { State: PeerState.Replicate, IsActive: true } && peer.MatchIndex == _protocol.Log.LastIndex && peer.Inflight.Count == 0
         && !peer.Availability.IsDown);
 
     /// <summary>Tells every peer to quiesce, and includes the commit index.</summary>
@@ -157,34 +157,34 @@ internal sealed class Replicator
                 RepeatSnapshotOffer(peer);
                 continue;
             }
-            bool isWaiting = peer.State == PeerState.Probe ? peer.ProbeSent : peer.Inflight.Count > 0;
-            if (isWaiting && peer.Match == peer.MatchAtHeartbeat)
+            bool isWaiting = peer.State == PeerState.Probe ? peer.IsProbeSent : peer.Inflight.Count > 0;
+            if (isWaiting && peer.MatchIndex == peer.MatchIndexAtHeartbeat)
                 SendAppend(peer, default);
-            peer.MatchAtHeartbeat = peer.Match;
+            peer.MatchIndexAtHeartbeat = peer.MatchIndex;
             peer.PendingLogReadIndex = LogIndex.Zero;
         }
     }
 
     /// <summary>Records a peer's acknowledgement. Returns true if its match index advanced.</summary>
-    public bool OnAcknowledged(PeerProgress peer, LogIndex match)
+    public bool OnAcknowledged(PeerProgress peer, LogIndex matchIndex)
     {
         // An acknowledgement below the log's base is stale, and does not mean that the snapshot was installed.
-        if (peer.State == PeerState.Snapshot && match < _protocol.Log.Base.Index)
+        if (peer.State == PeerState.Snapshot && matchIndex < _protocol.Log.Base.Index)
             return false;
-        return peer.OnAcknowledged(match);
+        return peer.OnAcknowledged(matchIndex);
     }
 
     /// <summary>Sends each peer the entries and the commit index that flow control allows.</summary>
     public void Pump()
     {
-        LogIndex last = _protocol.Log.LastIndex;
+        LogIndex lastIndex = _protocol.Log.LastIndex;
         foreach (PeerProgress peer in _peers)
         {
-            while (peer.CanSend && (peer.Next <= last || peer.State == PeerState.Probe) && TrySendNext(peer))
+            while (peer.CanSend && (peer.NextIndex <= lastIndex || peer.State == PeerState.Probe) && TrySendNext(peer))
             {
             }
-            LogIndex commit = LogIndex.Min(peer.Match, _protocol.Commit);
-            if (commit > peer.CommitSent)
+            LogIndex commitIndex = LogIndex.Min(peer.MatchIndex, _protocol.CommitIndex);
+            if (commitIndex > peer.SentCommitIndex)
                 SendHeartbeat(peer, round: 0);
         }
     }
@@ -198,50 +198,51 @@ internal sealed class Replicator
             if (peer.PendingLogReadIndex != range.First || entries.IsEmpty)
                 continue;
             peer.PendingLogReadIndex = LogIndex.Zero;
-            ReadOnlyMemory<Entry> rest = entries;
-            LogIndex last = LastSendableIndex(peer);
-            while (!rest.IsEmpty && peer.CanSend && peer.Next == rest.Span[0].Index && peer.Next <= last)
+            ReadOnlyMemory<Entry> remainingEntries = entries;
+            LogIndex lastIndex = LastSendableIndex(peer);
+            while (!remainingEntries.IsEmpty && peer.CanSend && peer.NextIndex == remainingEntries.Span[0].Index && peer.NextIndex <= lastIndex)
             {
-                ReadOnlyMemory<Entry> batch = LimitToMessageSize(rest[..(int)Math.Min(rest.Length, last.Value - peer.Next.Value + 1)]);
+                ReadOnlyMemory<Entry> batch = LimitToMessageSize(
+                    remainingEntries[..(int)Math.Min(remainingEntries.Length, lastIndex.Value - peer.NextIndex.Value + 1)]);
                 SendAppend(peer, EntrySlice.WithoutChunk(batch));
-                rest = rest[batch.Length..];
+                remainingEntries = remainingEntries[batch.Length..];
             }
         }
     }
 
     /// <summary>Checks each peer's progress against the log.</summary>
-    public void Audit()
+    public void CheckInvariants()
     {
         foreach (PeerProgress peer in _peers)
-            peer.Audit(_protocol.Log.LastIndex);
+            peer.CheckInvariants(_protocol.Log.LastIndex);
     }
 
     private bool TrySendNext(PeerProgress peer)
     {
-        LogIndex last = LastSendableIndex(peer);
-        if (peer.Next > last && peer.Next > _protocol.Log.Base.Index)
+        LogIndex lastIndex = LastSendableIndex(peer);
+        if (peer.NextIndex > lastIndex && peer.NextIndex > _protocol.Log.Base.Index)
         {
             if (peer.State == PeerState.Probe)
                 SendAppend(peer, default);
             return false;
         }
-        if (peer.Next <= _protocol.Log.Base.Index)
+        if (peer.NextIndex <= _protocol.Log.Base.Index)
         {
             peer.BeginSnapshot();
             OfferSnapshot(peer);
             return false;
         }
-        if (!_protocol.Log.InWindow(peer.Next))
+        if (!_protocol.Log.IsInMemory(peer.NextIndex))
         {
             RequestLogRead(peer);
             return false;
         }
-        SendAppend(peer, _protocol.Log.Slice(peer.Next, last, _protocol.Options.MessageBytesMax));
+        SendAppend(peer, _protocol.Log.Slice(peer.NextIndex, lastIndex, _protocol.Options.MessageBytesMax));
         return true;
     }
 
     // Returns the last index that may be sent to a peer.
-    private LogIndex LastSendableIndex(PeerProgress peer) => peer.IsWitness ? Witnesses.LastSendableIndex : _protocol.Log.LastIndex;
+    private LogIndex LastSendableIndex(PeerProgress peer) => peer.IsWitness ? WitnessPolicy.LastSendableIndex : _protocol.Log.LastIndex;
 
     // Repeats the snapshot offer with each heartbeat. If the peer sends no report for too long, probing restarts, so that the peer is never stuck.
     private void RepeatSnapshotOffer(PeerProgress peer)
@@ -256,54 +257,54 @@ internal sealed class Replicator
     {
         Header = _protocol.HeaderTo(peer.Id),
         AtLeast = _protocol.Log.Base,
-        Configuration = _protocol.Configurations.At(_protocol.Log.Base.Index),
+        Configuration = _protocol.Configurations.ConfigurationAt(_protocol.Log.Base.Index),
     });
 
     private void RequestLogRead(PeerProgress peer)
     {
-        if (peer.PendingLogReadIndex == peer.Next)
+        if (peer.PendingLogReadIndex == peer.NextIndex)
             return;
-        bool isRequested = false;
+        bool isReadAlreadyRequested = false;
         foreach (PeerProgress other in _peers)
-            isRequested |= other.PendingLogReadIndex == peer.Next;
-        peer.PendingLogReadIndex = peer.Next;
-        if (isRequested)
+            isReadAlreadyRequested |= other.PendingLogReadIndex == peer.NextIndex;
+        peer.PendingLogReadIndex = peer.NextIndex;
+        if (isReadAlreadyRequested)
             return;
-        LogIndex last = LogIndex.Min(_protocol.Log.FirstInMemory.Previous, new LogIndex(peer.Next.Value + FetchEntriesMax - 1));
-        _protocol.Outbox.Add(new LogRange(peer.Next, last));
+        LogIndex lastIndex = LogIndex.Min(_protocol.Log.FirstInMemory.Previous, new LogIndex(peer.NextIndex.Value + FetchEntriesMax - 1));
+        _protocol.Outbox.Add(new LogRange(peer.NextIndex, lastIndex));
     }
 
     private void SendAppend(PeerProgress peer, in EntrySlice slice)
     {
-        LogIndex previous = peer.Next.Previous;
-        if (_protocol.Log.TermAt(previous) is not { } term)
+        LogIndex previousIndex = peer.NextIndex.Previous;
+        if (_protocol.Log.TermAt(previousIndex) is not { } term)
         {
             peer.BeginSnapshot();
             OfferSnapshot(peer);
             return;
         }
         ReadOnlyMemory<Entry> entries = slice.Entries;
-        Invariant.Check(entries.IsEmpty || entries.Span[0].Index == peer.Next);
-        LogIndex last = new(previous.Value + entries.Length);
+        Invariant.Check(entries.IsEmpty || entries.Span[0].Index == peer.NextIndex);
+        LogIndex lastIndex = new(previousIndex.Value + entries.Length);
         if (!entries.IsEmpty || peer.State == PeerState.Probe)
-            peer.OnSent(last, slice.Bytes);
-        LogPosition previousPosition = new(term, previous);
+            peer.OnSent(lastIndex, slice.Bytes);
+        LogPosition previousPosition = new(term, previousIndex);
         _protocol.Send(IsCommittedWitness(peer)
-            ? _protocol.Messages.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.Commit, WithoutPayloads(entries))
-            : _protocol.Messages.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.Commit, in slice));
-        peer.CommitSent = LogIndex.Max(peer.CommitSent, LogIndex.Min(last, _protocol.Commit));
+            ? _protocol.MessagePool.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.CommitIndex, WithoutPayloads(entries))
+            : _protocol.MessagePool.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.CommitIndex, in slice));
+        peer.SentCommitIndex = LogIndex.Max(peer.SentCommitIndex, LogIndex.Min(lastIndex, _protocol.CommitIndex));
     }
 
     // Whether a peer is sent entries without payloads. It must be a witness in the committed configuration too, because an uncommitted change can be
     // rolled back, and the peer may then need the data. Trace: witness_not_admitted.
     private bool IsCommittedWitness(PeerProgress peer) =>
-        peer.IsWitness && _protocol.Configurations.At(_protocol.Commit).IsWitness(peer.Id);
+        peer.IsWitness && _protocol.Configurations.ConfigurationAt(_protocol.CommitIndex).IsWitness(peer.Id);
 
     private void SendHeartbeat(PeerProgress peer, long round, bool quiesce = false)
     {
-        LogIndex commit = LogIndex.Min(peer.Match, _protocol.Commit);
-        peer.CommitSent = LogIndex.Max(peer.CommitSent, commit);
-        _protocol.Send(_protocol.Messages.RentHeartbeat(peer.Id, _protocol.Term, commit, round, quiesce));
+        LogIndex commitIndex = LogIndex.Min(peer.MatchIndex, _protocol.CommitIndex);
+        peer.SentCommitIndex = LogIndex.Max(peer.SentCommitIndex, commitIndex);
+        _protocol.Send(_protocol.MessagePool.RentHeartbeat(peer.Id, _protocol.Term, commitIndex, round, quiesce));
     }
 
     private ReadOnlyMemory<Entry> LimitToMessageSize(ReadOnlyMemory<Entry> entries)
@@ -322,12 +323,12 @@ internal sealed class Replicator
     /// <summary>Strips command payloads for a witness. Configuration entries stay whole, because the witness needs them to vote.</summary>
     private static EntrySlice WithoutPayloads(ReadOnlyMemory<Entry> entries)
     {
-        Entry[] stripped = entries.ToArray();
-        for (int i = 0; i < stripped.Length; i++)
+        Entry[] strippedEntries = entries.ToArray();
+        for (int i = 0; i < strippedEntries.Length; i++)
         {
-            if (stripped[i].Kind == EntryKind.Command)
-                stripped[i] = new Entry(stripped[i].Position, EntryKind.Command, default);
+            if (strippedEntries[i].Kind == EntryKind.Command)
+                strippedEntries[i] = new Entry(strippedEntries[i].Position, EntryKind.Command, default);
         }
-        return EntrySlice.WithoutChunk(stripped);
+        return EntrySlice.WithoutChunk(strippedEntries);
     }
 }

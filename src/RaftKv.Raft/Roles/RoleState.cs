@@ -11,7 +11,7 @@ internal abstract class RoleState(Protocol protocol)
     /// <summary>
     /// Whether vote requests are ignored because a leader is in contact. This keeps removed members from disrupting the group (thesis 4.2.3).
     /// </summary>
-    public virtual bool LeaderInContact => false;
+    public virtual bool HasRecentLeaderContact => false;
 
     protected Protocol Protocol { get; } = protocol;
 
@@ -91,9 +91,9 @@ internal abstract class RoleState(Protocol protocol)
             return false;
         }
 
-        LogPosition first = new(new Term(1), new LogIndex(1));
-        Protocol.Become(Role.Follower, Protocol.Term < first.Term ? first.Term : Protocol.Term, NodeId.None);
-        Protocol.Append(new Entry(first, EntryKind.Configuration, ConfigurationCodec.Encode(initial)));
+        LogPosition firstPosition = new(new Term(1), new LogIndex(1));
+        Protocol.TransitionTo(Role.Follower, Protocol.Term < firstPosition.Term ? firstPosition.Term : Protocol.Term, NodeId.None);
+        Protocol.Append(new Entry(firstPosition, EntryKind.Configuration, ConfigurationCodec.Encode(initial)));
         return true;
     }
 
@@ -101,7 +101,7 @@ internal abstract class RoleState(Protocol protocol)
     public virtual CampaignStatus CampaignNow()
     {
         // Voting for itself would break the promise that the leader's lease relies on (thesis 6.4.1). Trace: campaign.
-        if (LeaderInContact || Protocol.WithholdsVotes)
+        if (HasRecentLeaderContact || Protocol.WithholdsVotes)
             return CampaignStatus.LeaderInContact;
         if (!Protocol.MayLead)
             return CampaignStatus.MayNotLead;
@@ -115,9 +115,9 @@ internal abstract class RoleState(Protocol protocol)
         if (!Protocol.MayLead)
             return;
         if (Protocol.Options.PreVote)
-            Protocol.Become(Role.PreCandidate, Protocol.Term, NodeId.None);
+            Protocol.TransitionTo(Role.PreCandidate, Protocol.Term, NodeId.None);
         else
-            Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None);
+            Protocol.TransitionTo(Role.Candidate, Protocol.Term.Next, NodeId.None);
     }
 
     /// <summary>

@@ -6,27 +6,27 @@ namespace RaftKv.Raft.Roles;
 /// <summary>The follower's side of a snapshot transfer (Raft 7). Repeated offers result in only one order to fetch the snapshot.</summary>
 internal sealed class SnapshotReceiver(Protocol protocol)
 {
-    private NodeId _from;
+    private NodeId _senderId;
     private LogPosition _requiredPosition;
     private long _receivedBytes;
 
-    public bool IsInProgress => _from != NodeId.None;
+    public bool IsInProgress => _senderId != NodeId.None;
 
     public void Receive(SnapshotOffer offer)
     {
-        if (offer.AtLeast.Index <= protocol.Commit)
+        if (offer.AtLeast.Index <= protocol.CommitIndex)
         {
             // This member already has those entries. The acknowledgement tells the leader where to resume appending.
-            Acknowledge(offer.From, protocol.Commit);
+            Acknowledge(offer.From, protocol.CommitIndex);
             return;
         }
-        bool isSameOffer = _from == offer.From && _requiredPosition >= offer.AtLeast;
+        bool isSameOffer = _senderId == offer.From && _requiredPosition >= offer.AtLeast;
         if (!isSameOffer)
         {
-            (_from, _requiredPosition, _receivedBytes) = (offer.From, offer.AtLeast, 0);
+            (_senderId, _requiredPosition, _receivedBytes) = (offer.From, offer.AtLeast, 0);
             // Use the committed configuration. An uncommitted change can be rolled back, and this member would then lack the data.
-            bool withoutState = protocol.Configurations.At(protocol.Commit).IsWitness(protocol.Self);
-            protocol.Outbox.Add(new SnapshotOrder(offer.From, offer.AtLeast, withoutState) { Configuration = offer.Configuration });
+            bool isWitness = protocol.Configurations.ConfigurationAt(protocol.CommitIndex).IsWitness(protocol.Self);
+            protocol.Outbox.Add(new SnapshotOrder(offer.From, offer.AtLeast, isWitness) { Configuration = offer.Configuration });
         }
         SendReport(failed: false);
     }
@@ -55,14 +55,14 @@ internal sealed class SnapshotReceiver(Protocol protocol)
         Reset();
     }
 
-    public void Reset() => (_from, _requiredPosition, _receivedBytes) = (NodeId.None, default, 0);
+    public void Reset() => (_senderId, _requiredPosition, _receivedBytes) = (NodeId.None, default, 0);
 
-    private void Acknowledge(NodeId leader, LogIndex match) =>
-        protocol.Outbox.SendAfterPersist(protocol.Messages.RentAppendResponse(leader, protocol.Term, match));
+    private void Acknowledge(NodeId leader, LogIndex matchIndex) =>
+        protocol.Outbox.SendAfterPersist(protocol.MessagePool.RentAppendResponse(leader, protocol.Term, matchIndex));
 
     private void SendReport(bool failed) => protocol.Send(new SnapshotReport
     {
-        Header = protocol.HeaderTo(_from),
+        Header = protocol.HeaderTo(_senderId),
         Failed = failed,
         ReceivedBytes = _receivedBytes,
     });

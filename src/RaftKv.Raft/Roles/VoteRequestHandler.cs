@@ -16,8 +16,8 @@ internal static class VoteRequestHandler
         // Ignore the request while a vote is being flushed. The response would be sent with that vote, and help to depose the newly elected leader.
         if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
             return ReceiveStatus.NotForThisRole;
-        bool isPreferred = protocol.EarlyElection.YieldsTo(request);
-        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsUnadmitted && isPreferred;
+        bool isCandidatePreferred = protocol.EarlyElection.YieldsTo(request);
+        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsUnadmitted && isCandidatePreferred;
         protocol.Send(new PreVoteResponse
         {
             Header = protocol.HeaderTo(request.From, granted ? request.Term : protocol.Term),
@@ -36,7 +36,7 @@ internal static class VoteRequestHandler
         if (!request.Transfer && MustProtectLeader(protocol, request))
             return ReceiveStatus.LeaderInContact;
         if (request.Term > protocol.Term)
-            protocol.Become(Role.Follower, request.Term, NodeId.None);
+            protocol.TransitionTo(Role.Follower, request.Term, NodeId.None);
         bool canVote = protocol.VotedFor == request.From || (protocol.VotedFor == NodeId.None && protocol.Leader == NodeId.None);
         bool granted = IsUpToDate(protocol, request.Last) && canVote && !protocol.IsUnadmitted;
         if (granted)
@@ -58,16 +58,16 @@ internal static class VoteRequestHandler
     {
         bool isNewTerm = request.Term > protocol.Term;
         bool isRepeatedVote = !isNewTerm && protocol.VotedFor == request.From;
-        return !isRepeatedVote && (protocol.WithholdsVotes || (isNewTerm && protocol.Role.LeaderInContact));
+        return !isRepeatedVote && (protocol.WithholdsVotes || (isNewTerm && protocol.Role.HasRecentLeaderContact));
     }
 
     // Whether a candidate's log is at least as up to date as this member's (Raft 5.4.1). Otherwise a new leader could lack committed entries. A
     // refusal is recorded, because it can mean that this member must campaign itself (see <see cref="Protocol.MayLead"/>).
-    private static bool IsUpToDate(Protocol protocol, LogPosition last)
+    private static bool IsUpToDate(Protocol protocol, LogPosition candidateLastPosition)
     {
-        if (last.Index < protocol.RequiredLogIndex)
+        if (candidateLastPosition.Index < protocol.RequiredLogIndex)
             return false;
-        if (last >= protocol.Log.Last)
+        if (candidateLastPosition >= protocol.Log.Last)
             return true;
         protocol.OnRefusedShorterLog();
         return false;

@@ -20,7 +20,7 @@ internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
                 LastIndexWithCopies(1, configuration.Voters), LastIndexWithCopies(1, configuration.VotersOutgoing));
             LogIndex lastOnEnoughVoters = LogIndex.Min(
                 LastSendableIndexFor(configuration.Voters), LastSendableIndexFor(configuration.VotersOutgoing));
-            return LogIndex.Min(lastOnAnyVoter, LogIndex.Max(lastOnEnoughVoters, protocol.Commit));
+            return LogIndex.Min(lastOnAnyVoter, LogIndex.Max(lastOnEnoughVoters, protocol.CommitIndex));
         }
     }
 
@@ -33,43 +33,45 @@ internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
                 return false;
 
             // A new leader does not know yet what its peers have.
-            LogIndex requiredIndex = protocol.HasCommittedInTerm ? protocol.Commit : LogIndex.Zero;
-            int copies = IsDataVoter(protocol.Self) ? 1 : 0;
+            LogIndex requiredIndex = protocol.HasCommittedInTerm ? protocol.CommitIndex : LogIndex.Zero;
+            int copyCount = IsDataVoter(protocol.Self) ? 1 : 0;
             foreach (PeerProgress peer in replicator.Peers)
-                copies += IsDataVoter(peer.Id) && !peer.Availability.IsDown && peer.Match >= requiredIndex ? 1 : 0;
-            return copies < 2;
+                copyCount += IsDataVoter(peer.Id) && !peer.Availability.IsDown && peer.MatchIndex >= requiredIndex ? 1 : 0;
+            return copyCount < 2;
         }
     }
 
     private LogIndex LastSendableIndexFor(ReadOnlySpan<NodeId> voters)
     {
         // The leader never counts as down. If its disk stalls, it transfers leadership instead.
-        int available = 0;
+        int availableVoterCount = 0;
         foreach (NodeId voter in voters)
-            available += IsDataVoter(voter) && replicator.Find(voter) is not { Availability.IsDown: true } ? 1 : 0;
+            availableVoterCount += IsDataVoter(voter) && replicator.FindPeer(voter) is not { Availability.IsDown: true } ? 1 : 0;
         int failuresTolerated = (voters.Length - 1) / 2;
-        return available == 0 ? protocol.Log.LastIndex : LastIndexWithCopies(Math.Min(available, failuresTolerated + 1), voters);
+        return availableVoterCount == 0 ? protocol.Log.LastIndex : LastIndexWithCopies(Math.Min(availableVoterCount, failuresTolerated + 1), voters);
     }
 
     // Returns the last entry that is durable on the given number of data voters.
-    private LogIndex LastIndexWithCopies(int copies, ReadOnlySpan<NodeId> voters)
+    private LogIndex LastIndexWithCopies(int copiesMin, ReadOnlySpan<NodeId> voters)
     {
-        LogIndex last = LogIndex.Zero;
+        LogIndex lastIndex = LogIndex.Zero;
         foreach (NodeId voter in voters)
         {
             LogIndex index = DurableIndexOf(voter);
             int copyCount = 0;
             foreach (NodeId other in voters)
                 copyCount += DurableIndexOf(other) >= index ? 1 : 0;
-            if (copyCount >= copies)
-                last = LogIndex.Max(last, index);
+            if (copyCount >= copiesMin)
+                lastIndex = LogIndex.Max(lastIndex, index);
         }
 
-        return last;
+        return lastIndex;
     }
 
     private LogIndex DurableIndexOf(NodeId voter) =>
-        voter == protocol.Self ? protocol.Log.DurableIndex : replicator.Find(voter) is { IsWitness: false } peer ? peer.Match : LogIndex.Zero;
+        voter == protocol.Self
+            ? protocol.Log.DurableIndex
+            : replicator.FindPeer(voter) is { IsWitness: false } peer ? peer.MatchIndex : LogIndex.Zero;
 
     private bool IsDataVoter(NodeId node) => protocol.Configuration.IsVoter(node) && !protocol.Configuration.IsWitness(node);
 }

@@ -67,13 +67,13 @@ internal sealed class DirectoryLock : IDisposable
     internal static StorageException CreateLockError(string directory, int error) => LibC.IsWouldBlock(error)
         ? new StorageLockedException($"{directory} is locked by another live process.")
         : new StorageIoException(
-            $"{directory} cannot be locked: {LibC.Describe(error)}. The directory was not opened, because without a lock two processes could corrupt "
-            + "it; put it on a file system that can lock files.");
+            $"{directory} cannot be locked: {LibC.DescribeError(error)}. The directory was not opened, "
+            + "because without a lock two processes could corrupt it; put it on a file system that can lock files.");
 
     private static SafeFileHandle OpenLocked(string directory, string path)
     {
         SafeFileHandle file = LibC.OpenOrCreate(path, out int error)
-            ?? throw new StorageIoException($"Opening {path} failed: {LibC.Describe(error)}.");
+            ?? throw new StorageIoException($"Opening {path} failed: {LibC.DescribeError(error)}.");
         error = LibC.LockExclusively(file);
         if (error == 0)
             return file;

@@ -10,10 +10,10 @@ namespace RaftKv;
 /// </remarks>
 internal static partial class DiskFlusher
 {
-    private const int Interrupted = 4;
-    private const int InvalidArgument = 22;
-    private const int InappropriateIoctl = 25;
-    private const int NotSupportedDarwin = 45;
+    private const int ErrnoInterrupted = 4;
+    private const int ErrnoInvalidArgument = 22;
+    private const int ErrnoInappropriateIoctl = 25;
+    private const int ErrnoNotSupportedDarwin = 45;
     private const int FullSyncDarwin = 51;
     private const int CloseOnExecLinux = 0x80000;
     private const int CloseOnExecDarwin = 0x1000000;
@@ -35,7 +35,7 @@ internal static partial class DiskFlusher
         if (directory is null)
             return error;
         error = FlushDirectory(directory);
-        return error == InvalidArgument ? 0 : error;
+        return error == ErrnoInvalidArgument ? 0 : error;
     }
 
     /// <summary>Opens a directory for flushing. On failure, returns null and the error number. Not available on Windows.</summary>
@@ -47,7 +47,7 @@ internal static partial class DiskFlusher
             descriptor = Open(path, OperatingSystem.IsMacOS() ? CloseOnExecDarwin : CloseOnExecLinux);
             error = descriptor < 0 ? Marshal.GetLastPInvokeError() : 0;
         }
-        while (error == Interrupted);
+        while (error == ErrnoInterrupted);
         return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
     }
 
@@ -57,8 +57,8 @@ internal static partial class DiskFlusher
             return FlushFileBuffers(file) != 0 ? 0 : Marshal.GetHRForLastWin32Error();
         // On macOS, fsync does not flush the device's cache. So use fsync only if the file system does not support F_FULLFSYNC.
         if (OperatingSystem.IsMacOS()
-            && RetryOnInterrupt(static handle => Control(handle, FullSyncDarwin), file) is not (InvalidArgument or InappropriateIoctl
-                or NotSupportedDarwin) and var error)
+            && RetryOnInterrupt(static handle => Control(handle, FullSyncDarwin), file) is not (ErrnoInvalidArgument or ErrnoInappropriateIoctl
+                or ErrnoNotSupportedDarwin) and var error)
             return error;
         return RetryOnInterrupt(FSync, file);
     }
@@ -68,7 +68,7 @@ internal static partial class DiskFlusher
         int error;
         do
             error = flush(file) != -1 ? 0 : Marshal.GetLastPInvokeError();
-        while (error == Interrupted);
+        while (error == ErrnoInterrupted);
         return error;
     }
 

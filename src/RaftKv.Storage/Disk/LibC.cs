@@ -9,17 +9,17 @@ namespace RaftKv.Storage.Disk;
 /// </summary>
 internal static partial class LibC
 {
-    private const int NoSpace = 28;
-    private const int FileTooLarge = 27;
-    private const int QuotaExceededLinux = 122;
-    private const int QuotaExceededDarwin = 69;
-    private const int WouldBlockLinux = 11;
-    private const int WouldBlockDarwin = 35;
-    private const int NoSuchFile = 2;
-    private const int Interrupted = 4;
-    private const int NoSuchAddress = 6;
-    private const int ReadWrite = 2;
-    private const uint OwnerOnly = 0b110_000_000;
+    private const int ErrnoNoSpace = 28;
+    private const int ErrnoFileTooLarge = 27;
+    private const int ErrnoQuotaExceededLinux = 122;
+    private const int ErrnoQuotaExceededDarwin = 69;
+    private const int ErrnoWouldBlockLinux = 11;
+    private const int ErrnoWouldBlockDarwin = 35;
+    private const int ErrnoNoSuchFile = 2;
+    private const int ErrnoInterrupted = 4;
+    private const int ErrnoNoSuchAddress = 6;
+    private const int OpenReadWrite = 2;
+    private const uint OwnerOnlyFileMode = 0b110_000_000;
     private const int RlimitFileSize = 1;
     private const int FlockExclusive = 2;
     private const int FlockNonBlocking = 4;
@@ -28,19 +28,19 @@ internal static partial class LibC
     private const int SeekHole = 4;
     private const int SyncRangeWaitBefore = 1;
     private const int SyncRangeWrite = 2;
-    private const int NotImplemented = 38;
+    private const int ErrnoNotImplemented = 38;
     private const int CloseOnExecLinux = 0x80000;
     private const int CloseOnExecDarwin = 0x1000000;
 
     /// <summary>Whether an error number means a full device, an exceeded quota or an exceeded file size limit.</summary>
     public static bool IsOutOfSpace(int error) =>
-        error is NoSpace or FileTooLarge || error == (OperatingSystem.IsLinux() ? QuotaExceededLinux : QuotaExceededDarwin);
+        error is ErrnoNoSpace or ErrnoFileTooLarge || error == (OperatingSystem.IsLinux() ? ErrnoQuotaExceededLinux : ErrnoQuotaExceededDarwin);
 
     /// <summary>Whether an error number means that the lock is already held.</summary>
-    public static bool IsWouldBlock(int error) => error == (OperatingSystem.IsLinux() ? WouldBlockLinux : WouldBlockDarwin);
+    public static bool IsWouldBlock(int error) => error == (OperatingSystem.IsLinux() ? ErrnoWouldBlockLinux : ErrnoWouldBlockDarwin);
 
     /// <summary>Returns the system's message for an error number.</summary>
-    public static string Describe(int error) => $"{Marshal.GetPInvokeErrorMessage(error)} (error {error})";
+    public static string DescribeError(int error) => $"{Marshal.GetPInvokeErrorMessage(error)} (error {error})";
 
     /// <summary>Returns the process's file size limit (<c>ulimit -f</c>), in bytes.</summary>
     /// <remarks>A process that exceeds the limit is killed by a signal.</remarks>
@@ -63,8 +63,8 @@ internal static partial class LibC
         int error;
         do
             error = SyncFileRange(file, offset, length, flags) == 0 ? 0 : Marshal.GetLastPInvokeError();
-        while (error == Interrupted);
-        return error == NotImplemented ? 0 : error;
+        while (error == ErrnoInterrupted);
+        return error == ErrnoNotImplemented ? 0 : error;
     }
 
     /// <summary>Locks a file exclusively, without waiting. Returns zero or the error number.</summary>
@@ -73,7 +73,7 @@ internal static partial class LibC
         int error;
         do
             error = FLock(file, FlockExclusive | FlockNonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
-        while (error == Interrupted);
+        while (error == ErrnoInterrupted);
         return error;
     }
 
@@ -86,7 +86,7 @@ internal static partial class LibC
         int error;
         do
             error = PosixFAllocate(file, offset, length);
-        while (error == Interrupted);
+        while (error == ErrnoInterrupted);
         return error;
     }
 
@@ -96,14 +96,14 @@ internal static partial class LibC
     /// </summary>
     public static long FindDataEnd(SafeFileHandle file, long length)
     {
-        long end = 0;
-        while (end < length)
+        long dataEnd = 0;
+        while (dataEnd < length)
         {
-            long dataOffset = Seek(file, end, SeekData);
-            if (dataOffset < 0 && Marshal.GetLastPInvokeError() == NoSuchAddress)
-                return end;
-            end = dataOffset < 0 ? -1 : Seek(file, dataOffset, SeekHole);
-            if (end < 0)
+            long dataOffset = Seek(file, dataEnd, SeekData);
+            if (dataOffset < 0 && Marshal.GetLastPInvokeError() == ErrnoNoSuchAddress)
+                return dataEnd;
+            dataEnd = dataOffset < 0 ? -1 : Seek(file, dataOffset, SeekHole);
+            if (dataEnd < 0)
                 return length;
         }
 
@@ -113,11 +113,11 @@ internal static partial class LibC
     /// <summary>Opens a file for reading and writing, and creates it if necessary. On failure, returns null and the error number.</summary>
     public static SafeFileHandle? OpenOrCreate(string path, out int error)
     {
-        SafeFileHandle? file = Open(path, ReadWrite, out error);
-        if (file is not null || error != NoSuchFile)
+        SafeFileHandle? file = Open(path, OpenReadWrite, out error);
+        if (file is not null || error != ErrnoNoSuchFile)
             return file;
         error = CreateEmpty(path);
-        return error == 0 ? Open(path, ReadWrite, out error) : null;
+        return error == 0 ? Open(path, OpenReadWrite, out error) : null;
     }
 
     /// <summary>Makes an empty file that only its owner can read. Zero, or the error number.</summary>
@@ -128,9 +128,9 @@ internal static partial class LibC
     public static int CreateEmpty(string path)
     {
         int descriptor;
-        while ((descriptor = Create(path, OwnerOnly)) < 0)
+        while ((descriptor = Create(path, OwnerOnlyFileMode)) < 0)
         {
-            if (Marshal.GetLastPInvokeError() is not Interrupted and var error)
+            if (Marshal.GetLastPInvokeError() is not ErrnoInterrupted and var error)
                 return error;
         }
         new SafeFileHandle(descriptor, ownsHandle: true).Dispose();
@@ -146,7 +146,7 @@ internal static partial class LibC
             descriptor = OpenPath(path, flags);
             error = descriptor < 0 ? Marshal.GetLastPInvokeError() : 0;
         }
-        while (error == Interrupted);
+        while (error == ErrnoInterrupted);
         return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
     }
 

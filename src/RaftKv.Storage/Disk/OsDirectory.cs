@@ -13,7 +13,7 @@ namespace RaftKv.Storage.Disk;
 public sealed class OsDirectory : IStorageDirectory
 {
     private readonly SafeFileHandle? _handle;
-    private volatile bool _failed;
+    private volatile bool _hasFailed;
 
     private OsDirectory(string path, SafeFileHandle? handle)
     {
@@ -87,7 +87,7 @@ public sealed class OsDirectory : IStorageDirectory
     /// <inheritdoc/>
     public bool Exists(string name)
     {
-        string path = Resolve(name);
+        string path = ResolvePath(name);
         try
         {
             return TryGetAttributes(path) is { } attributes && !attributes.HasFlag(FileAttributes.Directory);
@@ -121,7 +121,7 @@ public sealed class OsDirectory : IStorageDirectory
         ThrowIfFailed();
         try
         {
-            (string source, string target) = (Resolve(from), Resolve(to));
+            (string source, string target) = (ResolvePath(from), ResolvePath(to));
             RetryingFileOperations.Retry(() =>
             {
                 if (!overwrite || !OperatingSystem.IsWindows() || !WindowsFileRenamer.TryReplace(source, target))
@@ -140,7 +140,7 @@ public sealed class OsDirectory : IStorageDirectory
         ThrowIfFailed();
         try
         {
-            RetryingFileOperations.Delete(Resolve(name));
+            RetryingFileOperations.Delete(ResolvePath(name));
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
@@ -149,7 +149,7 @@ public sealed class OsDirectory : IStorageDirectory
     }
 
     /// <inheritdoc/>
-    public IStorageDirectory OpenDirectory(string name) => Open(Resolve(name));
+    public IStorageDirectory OpenDirectory(string name) => Open(ResolvePath(name));
 
     /// <inheritdoc/>
     public void Flush()
@@ -158,8 +158,8 @@ public sealed class OsDirectory : IStorageDirectory
         int error = _handle is null ? 0 : DiskFlusher.FlushDirectory(_handle);
         if (error == 0)
             return;
-        _failed = true;
-        throw new StorageFailedException($"Flushing the directory {Path} failed, so its content on disk is unknown: {LibC.Describe(error)}.");
+        _hasFailed = true;
+        throw new StorageFailedException($"Flushing the directory {Path} failed, so its content on disk is unknown: {LibC.DescribeError(error)}.");
     }
 
     /// <inheritdoc/>
@@ -197,20 +197,20 @@ public sealed class OsDirectory : IStorageDirectory
         else
             Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         if (DiskFlusher.FlushDirectory(parent) is not 0 and var error)
-            throw new IOException($"flushing {parent}: {LibC.Describe(error)}", error);
+            throw new IOException($"flushing {parent}: {LibC.DescribeError(error)}", error);
     }
 
     private static SafeFileHandle? OpenHandle(string path)
     {
         if (OperatingSystem.IsWindows())
             return null;
-        return DiskFlusher.OpenDirectory(path, out int error) ?? throw new IOException(LibC.Describe(error), error);
+        return DiskFlusher.OpenDirectory(path, out int error) ?? throw new IOException(LibC.DescribeError(error), error);
     }
 
     private OsFile OpenFile(string name, FileMode mode, string operation)
     {
         ThrowIfFailed();
-        string path = Resolve(name);
+        string path = ResolvePath(name);
         try
         {
             const FileShare share = FileShare.ReadWrite | FileShare.Delete;
@@ -220,7 +220,7 @@ public sealed class OsDirectory : IStorageDirectory
             if (mode == FileMode.CreateNew && !OperatingSystem.IsWindows() && TryGetAttributes(path) is null)
             {
                 if (LibC.CreateEmpty(path) is not 0 and var errorNumber)
-                    throw new IOException(LibC.Describe(errorNumber), errorNumber);
+                    throw new IOException(LibC.DescribeError(errorNumber), errorNumber);
                 mode = FileMode.Open;
             }
             return new OsFile(path, RetryingFileOperations.Open(() => File.OpenHandle(path, mode, FileAccess.ReadWrite, share)), lengthMax);
@@ -231,7 +231,7 @@ public sealed class OsDirectory : IStorageDirectory
         }
     }
 
-    private string Resolve(string name)
+    private string ResolvePath(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         if (name is "." or ".." || name != System.IO.Path.GetFileName(name))
@@ -241,7 +241,7 @@ public sealed class OsDirectory : IStorageDirectory
 
     private void ThrowIfFailed()
     {
-        if (_failed)
+        if (_hasFailed)
             throw new StorageFailedException($"An earlier flush of the directory {Path} failed, so it can no longer be used.");
     }
 }

@@ -15,7 +15,7 @@ internal sealed class OsFile : IStorageFile
     private readonly long _lengthMax;
     private long _length;
     private (long Offset, long Length) _lastWriteBack;    // the range of the last BeginWriteBack call
-    private volatile bool _failed;
+    private volatile bool _hasFailed;
 
     /// <summary>Wraps an open file.</summary>
     /// <param name="path">Its path.</param>
@@ -41,20 +41,20 @@ internal sealed class OsFile : IStorageFile
         ThrowIfFailed();
         while (!destination.IsEmpty)
         {
-            int read;
+            int bytesRead;
             try
             {
-                read = RandomAccess.Read(_handle, destination, offset);
+                bytesRead = RandomAccess.Read(_handle, destination, offset);
             }
             catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
             {
                 throw new StorageIoException($"Reading {_path} at offset {offset} failed: {error.Message}", error);
             }
 
-            if (read == 0)
+            if (bytesRead == 0)
                 throw new StorageCorruptException(Name, offset, $"the read extends {destination.Length} bytes past the end of the file");
-            offset += read;
-            destination = destination[read..];
+            offset += bytesRead;
+            destination = destination[bytesRead..];
         }
     }
 
@@ -103,7 +103,7 @@ internal sealed class OsFile : IStorageFile
         if (error == 0 && length > 0)
             error = LibC.BeginWriteBack(_handle, offset, length);
         if (error != 0)
-            Fail(new IOException($"sync_file_range: {LibC.Describe(error)}", error));
+            Fail(new IOException($"sync_file_range: {LibC.DescribeError(error)}", error));
         _lastWriteBack = (offset, length);
     }
 
@@ -120,7 +120,7 @@ internal sealed class OsFile : IStorageFile
         {
             int error = DiskFlusher.FlushFile(_handle);
             if (error != 0)
-                throw new IOException(LibC.Describe(error), error);
+                throw new IOException(LibC.DescribeError(error), error);
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
@@ -133,7 +133,7 @@ internal sealed class OsFile : IStorageFile
     [DoesNotReturn]
     private void Fail(Exception error)
     {
-        _failed = true;
+        _hasFailed = true;
         OsFileCacheEvictor.Evict(_handle, 0, 0);
         string message = $"Flushing {_path} failed, so its content on disk is unknown";
         throw new StorageFailedException(
@@ -150,7 +150,7 @@ internal sealed class OsFile : IStorageFile
         if (LibC.IsOutOfSpace(error))
         {
             RandomAccess.SetLength(_handle, _length);
-            throw new IOException(LibC.Describe(error), error);
+            throw new IOException(LibC.DescribeError(error), error);
         }
 
         return error == 0;
@@ -168,7 +168,7 @@ internal sealed class OsFile : IStorageFile
 
     private void ThrowIfFailed()
     {
-        if (_failed)
+        if (_hasFailed)
             throw new StorageFailedException($"An earlier flush of {_path} failed, so the file can no longer be read or written.");
     }
 }

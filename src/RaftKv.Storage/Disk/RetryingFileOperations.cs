@@ -64,8 +64,8 @@ internal static class RetryingFileOperations
     public static T Open<T>(Func<T> operation, TimeSpan? waitMax = null)
         where T : class
     {
-        T? opened = null;
-        Retry(() => opened = operation(), waitMax);
-        return opened!;
+        T? openedFile = null;
+        Retry(() => openedFile = operation(), waitMax);
+        return openedFile!;
     }
 }

@@ -19,9 +19,9 @@ internal static partial class WindowsFileRenamer
     private const int FileRenameInfoEx = 22;
     private const uint ReplaceIfExists = 1;
     private const uint PosixSemantics = 2;
-    private const int InvalidFunction = 1;
-    private const int NotSupported = 50;
-    private const int InvalidParameter = 87;
+    private const int ErrorInvalidFunction = 1;
+    private const int ErrorNotSupported = 50;
+    private const int ErrorInvalidParameter = 87;
 
     // The longest path that needs no extended-length prefix. .NET adds that prefix in the same way.
     private const int UnprefixedPathLengthMax = 247;
@@ -39,12 +39,12 @@ internal static partial class WindowsFileRenamer
     {
         using SafeFileHandle file = CreateFile(ToExtendedPath(from), DeleteAccess | SynchronizeAccess, ShareAll, 0, OpenExisting, 0, 0);
         if (file.IsInvalid)
-            throw Failure(Marshal.GetLastPInvokeError());
+            throw CreateException(Marshal.GetLastPInvokeError());
         byte[] request = BuildRenameInfo(ToExtendedPath(to));
         if (SetFileInformation(file, FileRenameInfoEx, request, request.Length) != 0)
             return true;
         int error = Marshal.GetLastPInvokeError();
-        return error is InvalidFunction or NotSupported or InvalidParameter ? false : throw Failure(error);
+        return error is ErrorInvalidFunction or ErrorNotSupported or ErrorInvalidParameter ? false : throw CreateException(error);
     }
 
     internal static string ToExtendedPath(string path)
@@ -66,7 +66,7 @@ internal static partial class WindowsFileRenamer
         return request;
     }
 
-    private static IOException Failure(int error) =>
+    private static IOException CreateException(int error) =>
         new(Marshal.GetPInvokeErrorMessage(error), unchecked((int)0x80070000) | error);
 
     [LibraryImport("kernel32", EntryPoint = "CreateFileW", SetLastError = true, StringMarshalling = StringMarshalling.Utf16)]

@@ -49,7 +49,7 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     /// <summary>Releases the surplus pages, concurrently with readers and the writer.</summary>
     /// <param name="pagesCreatedMax">The call stops when <see cref="TreeShrinker.PagesCreated"/> exceeds this value.</param>
     /// <returns>False if the file is still too long although the writer did not interrupt the work.</returns>
-    public bool ReleaseSurplus(long pagesCreatedMax = long.MaxValue)
+    public bool ReleaseSurplusPages(long pagesCreatedMax = long.MaxValue)
     {
         for (int round = 0; round < RoundsMax && !_isClosed; round++)
         {
@@ -74,7 +74,7 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
         try
         {
             while (WaitUntilIdle())
-                _backoffFactor = TryReleaseSurplus() ? 1 : Math.Min(2 * _backoffFactor, BackoffFactorMax);
+                _backoffFactor = TryReleaseSurplusPages() ? 1 : Math.Min(2 * _backoffFactor, BackoffFactorMax);
         }
         catch (Exception exception)
         {
@@ -82,11 +82,11 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
         }
     }
 
-    private bool TryReleaseSurplus()
+    private bool TryReleaseSurplusPages()
     {
         try
         {
-            return ReleaseSurplus(Shrinker.PagesCreated + Shrinker.SurplusPages / IntervalsToFillSurplusMin);
+            return ReleaseSurplusPages(Shrinker.PagesCreated + Shrinker.SurplusPages / IntervalsToFillSurplusMin);
         }
         catch (StorageException exception) when (exception is StorageFullException or StorageBusyException)
         {
@@ -101,10 +101,10 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
         {
             while (!_isClosed && Shrinker.SurplusPages > 0)
             {
-                long createdBefore = Shrinker.PagesCreated;
+                long pagesCreatedBefore = Shrinker.PagesCreated;
                 Monitor.Wait(_gate, intervalMilliseconds * _backoffFactor);
                 if (!_isClosed && !store.CompactionPending
-                    && (Shrinker.PagesCreated - createdBefore) * IntervalsToFillSurplusMin < Shrinker.SurplusPages)
+                    && (Shrinker.PagesCreated - pagesCreatedBefore) * IntervalsToFillSurplusMin < Shrinker.SurplusPages)
                     return true;
             }
             // Clear this under the lock, so that the next StartIfNeeded call starts a new thread.

@@ -35,7 +35,7 @@ public readonly struct KeyValueEntry
             CreateRevision = record.CreateRevision,
             ModRevision = record.ModRevision,
             Version = record.Version,
-            Lease = record.Lease,
+            Lease = record.LeaseId,
         };
     }
 }

@@ -30,8 +30,8 @@ public sealed class MvccCursor
     {
         get
         {
-            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isOverflow);
-            return isOverflow ? ReadOverflow(VersionRecord.Parse(stored, isOverflow)) : VersionRecord.ValueOf(stored);
+            ReadOnlySpan<byte> storedBytes = GetStoredBytes(out bool isOverflow);
+            return isOverflow ? ReadOverflow(VersionRecord.Parse(storedBytes, isOverflow)) : VersionRecord.ValueOf(storedBytes);
         }
     }
 
@@ -45,14 +45,14 @@ public sealed class MvccCursor
     public long Version => Record.Version;
 
     /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
-    public long Lease => Record.Lease;
+    public long Lease => Record.LeaseId;
 
     private VersionRecord Record
     {
         get
         {
-            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isOverflow);
-            return VersionRecord.Parse(stored, isOverflow);
+            ReadOnlySpan<byte> storedBytes = GetStoredBytes(out bool isOverflow);
+            return VersionRecord.Parse(storedBytes, isOverflow);
         }
     }
 
@@ -76,14 +76,14 @@ public sealed class MvccCursor
 
     private ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
-        if (BufferedVersionLookup.Count(_versions.Trees) == 0 || !TryCopyBuffered(out ReadOnlySpan<byte> version))
+        if (BufferedVersionLookup.Count(_versions.Trees) == 0 || !TryCopyBufferedVersion(out ReadOnlySpan<byte> version))
             return _cursor.GetStoredBytes(out isOverflow);
         isOverflow = false;
         return version;
     }
 
     // Copies the key's waiting version, if it has one. A copy is needed because the cursor pins only its own leaf.
-    private bool TryCopyBuffered(out ReadOnlySpan<byte> version)
+    private bool TryCopyBufferedVersion(out ReadOnlySpan<byte> version)
     {
         ReadOnlySpan<byte> key = _cursor.Key;
         _versions.Reader.Pin();

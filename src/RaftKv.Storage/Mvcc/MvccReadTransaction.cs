@@ -15,7 +15,7 @@ public sealed class MvccReadTransaction : IDisposable
     private readonly TreeStore _store;
     private readonly PageReader _reader;
     private readonly VersionReader _versions;
-    private bool _ended;
+    private bool _isDisposed;
 
     internal MvccReadTransaction(TreeStore store)
     {
@@ -28,7 +28,7 @@ public sealed class MvccReadTransaction : IDisposable
     {
         get
         {
-            ObjectDisposedException.ThrowIf(_ended, this);
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
             return _versions;
         }
     }
@@ -135,7 +135,7 @@ public sealed class MvccReadTransaction : IDisposable
     public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long lease) => LeaseIndex.KeysOf(Versions, lease);
 
     /// <summary>Whether any key is attached to a lease.</summary>
-    internal bool HasKeysOfLease(long lease) => LeaseIndex.KeysOf(Versions, lease, bytesMax: 1).Count > 0;
+    internal bool HasKeysOfLease(long leaseId) => LeaseIndex.KeysOf(Versions, leaseId, bytesMax: 1).Count > 0;
 
     /// <summary>A named blob stored with the batches, or null.</summary>
     public byte[]? GetBlob(ReadOnlySpan<byte> name) => NamedBlobReader.Get(Versions, name);
@@ -174,13 +174,13 @@ public sealed class MvccReadTransaction : IDisposable
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(revision, CompactedRevision);
         ReadVersions(visit, (versions, visitor) =>
         {
-            ChangeCursor scan = new(versions);
+            ChangeCursor cursor = new(versions);
             long bytes = 0;
-            for (bool found = scan.SeekAtLeast(revision, order); found; found = bytes < bytesMax && scan.MoveNext())
+            for (bool hasChange = cursor.SeekAtLeast(revision, order); hasChange; hasChange = bytes < bytesMax && cursor.MoveNext())
             {
-                VersionRecord version = scan.Version;
-                bytes += scan.Key.Length + version.ValueLength;
-                visitor(scan.Key, version);
+                VersionRecord version = cursor.Version;
+                bytes += cursor.Key.Length + version.ValueLength;
+                visitor(cursor.Key, version);
             }
         });
     }
@@ -258,9 +258,9 @@ public sealed class MvccReadTransaction : IDisposable
     /// <summary>Ends the transaction.</summary>
     public void Dispose()
     {
-        if (_ended)
+        if (_isDisposed)
             return;
-        _ended = true;
+        _isDisposed = true;
         _store.EndRead(_reader);
     }
 

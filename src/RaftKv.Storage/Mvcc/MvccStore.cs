@@ -18,7 +18,7 @@ public sealed class MvccStore : IDisposable
     public const long ValueBytesMax = 1L << 30;
 
     /// <summary>Format version 4. Programs have this constant compiled in, so it no longer grows; use <see cref="NewestFormat"/>.</summary>
-    public const int FormatMax = StoreFormat.Buffered;
+    public const int FormatMax = StoreFormat.BufferedVersions;
 
     /// <summary>Name of the file in its directory.</summary>
     public const string FileName = "store.db";
@@ -41,16 +41,16 @@ public sealed class MvccStore : IDisposable
     public static int NewestFormat => StoreFormat.PackedValues;
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
-    public long Revision => _store.Current.MetaFields[MvccMetaField.Revision] + 1;
+    public long Revision => _store.CurrentState.MetaFields[MvccMetaField.Revision] + 1;
 
     /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
-    public long CompactedRevision => _store.Current.MetaFields[MvccMetaField.CompactedRevision];
+    public long CompactedRevision => _store.CurrentState.MetaFields[MvccMetaField.CompactedRevision];
 
     /// <summary>Format version of the file as of the newest batch: 2 for a new store, until it is raised.</summary>
-    public int Format => MetaPage.VersionOf(_store.Current.MetaFields);
+    public int Format => MetaPage.FormatVersionOf(_store.CurrentState.MetaFields);
 
     /// <summary>The log position of the last committed batch.</summary>
-    public StorePosition Applied => PositionOf(_store.Current.MetaFields);
+    public StorePosition Applied => PositionOf(_store.CurrentState.MetaFields);
 
     /// <summary>The log position of the last checkpoint. Later batches are lost in a crash, and must be replayed.</summary>
     public StorePosition Durable => PositionOf(_store.LastCheckpoint.MetaFields);
@@ -60,17 +60,17 @@ public sealed class MvccStore : IDisposable
     /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
     public bool CheckpointDue => _store.PendingReplayCost.InBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
-        || _store.Cache.Dirty.Bytes > _options.DirtyBytesMax || _maintenance.AwaitsCheckpoint;
+        || _store.Cache.DirtyPages.Bytes > _options.DirtyBytesMax || _maintenance.AwaitsCheckpoint;
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending
-        => _store.Current.MetaFields[MvccMetaField.SweptRevision] < _store.Current.MetaFields[MvccMetaField.CompactedRevision];
+        => _store.CurrentState.MetaFields[MvccMetaField.SweptRevision] < _store.CurrentState.MetaFields[MvccMetaField.CompactedRevision];
 
     /// <summary>
     /// The first damaged page that any read, write, check or compaction has found since the store was opened; null if none has. The undamaged parts
     /// stay readable.
     /// </summary>
-    internal StorageCorruptException? Damage => _store.File.Damage;
+    internal StorageCorruptException? CorruptionError => _store.File.CorruptionError;
 
     /// <summary>Bytes of the file up to its last used page.</summary>
     public long FileBytes => _store.File.OffsetOf(_store.FreeList.PageCount);
@@ -92,15 +92,15 @@ public sealed class MvccStore : IDisposable
     internal bool CheckpointPrecedesCompaction => _store.LastCheckpoint.MetaFields[MvccMetaField.CompactedRevision] < CompactedRevision;
 
     /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
-    internal long ErasedRevision => _store.Current.MetaFields[MvccMetaField.ErasedRevision];
+    internal long ErasedRevision => _store.CurrentState.MetaFields[MvccMetaField.ErasedRevision];
 
     internal VersionWriter Writer { get; private set; }
 
-    internal BufferedVersionWriter VersionBuffer { get; private set; }
+    internal BufferedVersionWriter BufferedVersionWriter { get; private set; }
 
     internal KeyRangeDeleter KeyDeleter { get; private set; }
 
-    internal BlobWriter Blobs { get; private set; }
+    internal BlobWriter BlobWriter { get; private set; }
 
     internal IdleFileShrinker IdleShrinker { get; private set; }
 
@@ -176,7 +176,7 @@ public sealed class MvccStore : IDisposable
     public bool KeepHeadroom() => _store.KeepHeadroom();
 
     /// <inheritdoc cref="Pages.FileSpaceAllocator.HeadroomLeftAfter"/>
-    internal double HeadroomLeftAfter(long bytes) => _store.Space.HeadroomLeftAfter(bytes);
+    internal double HeadroomLeftAfter(long bytes) => _store.SpaceAllocator.HeadroomLeftAfter(bytes);
 
     /// <summary>
     /// Lets <see cref="Tidy"/> try again to shrink the file, after a reader prevented it. Call it periodically while the disk is full.
@@ -196,13 +196,13 @@ public sealed class MvccStore : IDisposable
     public bool Tidy(int stepsMax = 64)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(stepsMax);
-        if (_maintenance.SweepDue)
+        if (_maintenance.IsSweepDue)
             CompactStep(stepsMax);
-        else if (_maintenance.ShrinkDue)
+        else if (_maintenance.IsShrinkDue)
             ShrinkStep(stepsMax);
         // Do these last, because they fail on a full disk, and the other steps free space.
-        MergeStep(stepsMax);
-        ConvertStep(stepsMax);
+        MergeBufferedStep(stepsMax);
+        ConvertValuesStep(stepsMax);
         if (_options.WritesAhead)
             IdleShrinker.StartIfNeeded();
         return TidyDue;
@@ -241,24 +241,24 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageFailedException">The store accepts no more writes, and must be reopened.</exception>
     internal IDisposable SwitchToFile(IStorageDirectory directory, string name)
     {
-        TreeStore old = _store;
+        TreeStore oldStore = _store;
         IdleShrinker.Dispose();
         try
         {
             TemporaryFile.Commit(directory, name, FileName, overwrite: true);
             Attach(TreeStore.OpenExisting(directory, FileName, _options.CacheBytes, _options.ReserveBytes, _options.WritesAhead));
-            return old;
+            return oldStore;
         }
         catch (Exception failure)
         {
             // The old file may have lost its name. A checkpoint there would let the log release entries that no file has.
-            Fail(failure.Message);
+            MarkFailed(failure.Message);
             throw new StorageFailedException($"{FileName} could not be replaced with {name}: {failure.Message}", failure);
         }
     }
 
     /// <summary>Makes all later batches and checkpoints throw <see cref="StorageFailedException"/>.</summary>
-    internal void Fail(string reason) => _store.Pages.Failure ??= reason;
+    internal void MarkFailed(string reason) => _store.Pages.FailureReason ??= reason;
 
     /// <summary>Begins a batch without throttling, for maintenance or as part of another operation.</summary>
     internal MvccWriteTransaction BeginUnthrottledWrite() => new(this, _store);
@@ -267,10 +267,10 @@ public sealed class MvccStore : IDisposable
     internal bool CompactStep(int changesMax = 1000) => _maintenance.Sweep(changesMax);
 
     /// <summary>Merges waiting versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
-    internal bool MergeStep(int versionsMax = 64) => _maintenance.MergeBuffered(versionsMax);
+    internal bool MergeBufferedStep(int versionsMax = 64) => _maintenance.MergeBufferedVersions(versionsMax);
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    internal bool ConvertStep(int pagesMax = 64) => _maintenance.ConvertValues(pagesMax);
+    internal bool ConvertValuesStep(int pagesMax = 64) => _maintenance.ConvertValues(pagesMax);
 
     /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
     internal bool ShrinkStep(int pagesMax = 256) => _maintenance.Shrink(pagesMax);
@@ -284,13 +284,14 @@ public sealed class MvccStore : IDisposable
     }
 
     [MemberNotNull(
-        nameof(_store), nameof(_maintenance), nameof(VersionBuffer), nameof(Writer), nameof(KeyDeleter), nameof(Blobs), nameof(IdleShrinker))]
+        nameof(_store), nameof(_maintenance), nameof(BufferedVersionWriter), nameof(Writer), nameof(KeyDeleter), nameof(BlobWriter),
+        nameof(IdleShrinker))]
     private void Attach(TreeStore store)
     {
-        VersionBuffer = new BufferedVersionWriter(store, _options);
-        Writer = new VersionWriter(store, VersionBuffer);
-        KeyDeleter = new KeyRangeDeleter(store, Writer, VersionBuffer);
-        Blobs = new BlobWriter(store);
+        BufferedVersionWriter = new BufferedVersionWriter(store, _options);
+        Writer = new VersionWriter(store, BufferedVersionWriter);
+        KeyDeleter = new KeyRangeDeleter(store, Writer, BufferedVersionWriter);
+        BlobWriter = new BlobWriter(store);
         _maintenance = new StoreMaintenance(this, store, shrinksWhenIdle: _options.WritesAhead);
         IdleShrinker = new IdleFileShrinker(this, _options.IdleMilliseconds);
         _store = store;

@@ -20,14 +20,14 @@ public sealed class MvccWriteTransaction : IDisposable
     private long _commandRevision;
     private int _nextSubRevision;
     private int _lastLoadedSubRevision = -1;    // the order of the last version that this batch loaded
-    private bool _ended;
+    private bool _hasEnded;
 
     internal MvccWriteTransaction(MvccStore owner, TreeStore store)
     {
         _owner = owner;
         _store = store;
         _transaction = store.BeginWrite();
-        owner.Writer.Puts.Clear();     // a batch that failed may have left buffered puts
+        owner.Writer.PendingPuts.Clear();     // a batch that failed may have left buffered puts
         owner.Writer.TransientMatcher.Rules = [];
         owner.Writer.DetachedLeases = null;
         _versions = new VersionReader(store, _transaction.Reader, _transaction.Trees, _transaction.MetaFields);
@@ -83,9 +83,9 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         MvccStore.CheckLimits(key, value);
-        if (!_owner.Writer.Puts.HasRoom(key.Length, value.Length))
+        if (!_owner.Writer.PendingPuts.HasRoom(key.Length, value.Length))
             ApplyPuts();
-        long revision = TakeRevision(out int subRevision);
+        long revision = AllocateRevision(out int subRevision);
         _owner.Writer.Put(_transaction, key, value, lease, revision, subRevision);
         return revision;
     }
@@ -115,7 +115,7 @@ public sealed class MvccWriteTransaction : IDisposable
         }
         else
         {
-            if (!_owner.Writer.Puts.HasRoom(version.Key.Length, version.Value.Length))
+            if (!_owner.Writer.PendingPuts.HasRoom(version.Key.Length, version.Value.Length))
                 ApplyPuts();
             _owner.Writer.Put(_transaction, version.Key, version.Value, version.Lease, version.Revision, version.Order,
                 new InitialKeyMetadata(version.CreateRevision, version.Version - 1));
@@ -131,15 +131,15 @@ public sealed class MvccWriteTransaction : IDisposable
     /// <returns>The number of deleted keys.</returns>
     public long DeleteRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd = default)
     {
-        long deleted = 0;
+        long deletedCount = 0;
         int count;
         do
         {
             count = DeleteFirst(key, rangeEnd, int.MaxValue);
-            deleted += count;
+            deletedCount += count;
         }
         while (count > 0 && !rangeEnd.IsEmpty);
-        return deleted;
+        return deletedCount;
     }
 
     /// <summary>
@@ -156,12 +156,13 @@ public sealed class MvccWriteTransaction : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(keysMax);
         VersionReader versions = Versions;
         _transaction.BeginChange(usesReserve: true);
-        int deleted = _owner.KeyDeleter.Delete(_transaction, versions, new KeyInterval(key, rangeEnd), keysMax, _commandRevision, _nextSubRevision);
+        int deletedCount = _owner.KeyDeleter.Delete(
+            _transaction, versions, new KeyInterval(key, rangeEnd), keysMax, _commandRevision, _nextSubRevision);
         _transaction.EndChange();
-        if (deleted > 0)
-            TakeRevision(out _);
-        _nextSubRevision += Math.Max(0, deleted - 1);
-        return deleted;
+        if (deletedCount > 0)
+            AllocateRevision(out _);
+        _nextSubRevision += Math.Max(0, deletedCount - 1);
+        return deletedCount;
     }
 
     /// <summary>The newest version of a key, this batch included.</summary>
@@ -228,14 +229,14 @@ public sealed class MvccWriteTransaction : IDisposable
         ThrowIfEnded();
         if (name.Length is 0 or > MvccStore.BlobNameBytesMax)
             throw new ArgumentException($"A blob's name must have 1 to {MvccStore.BlobNameBytesMax} bytes.", nameof(name));
-        _owner.Blobs.PutBlob(_transaction, name, value);
+        _owner.BlobWriter.PutBlob(_transaction, name, value);
     }
 
     /// <summary>Deletes a named blob if there is one.</summary>
     public void DeleteBlob(ReadOnlySpan<byte> name)
     {
         ThrowIfEnded();
-        _owner.Blobs.DeleteBlob(_transaction, name);
+        _owner.BlobWriter.DeleteBlob(_transaction, name);
     }
 
     /// <summary>
@@ -298,15 +299,15 @@ public sealed class MvccWriteTransaction : IDisposable
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfLessThan(format, StoreFormat.Plain);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(format, MvccStore.NewestFormat);
-        if (format <= _versions.Format)
+        if (format <= _versions.FormatVersion)
             return;
         ApplyPuts();
         long[] metaFields = _transaction.MetaFields;
         metaFields[MetaPage.FormatVersionField] = format;
         metaFields[MetaPage.HasUnpackedValuesField] = format == StoreFormat.PackedValues && _transaction.OverflowPageCount > 0 ? 1 : 0;
         // The sweep marks have a different meaning in the new format, so restart the sweep.
-        metaFields[MvccMetaField.SweepTarget] = metaFields[MvccMetaField.SweptRevision];
-        metaFields[MvccMetaField.SweepCursor] = metaFields[MvccMetaField.SweepCursorSubRevision] = 0;
+        metaFields[MvccMetaField.SweepTargetRevision] = metaFields[MvccMetaField.SweptRevision];
+        metaFields[MvccMetaField.SweepCursorRevision] = metaFields[MvccMetaField.SweepCursorSubRevision] = 0;
     }
 
     /// <summary>Makes the batch visible to new readers. The batch becomes durable with the next checkpoint.</summary>
@@ -320,15 +321,15 @@ public sealed class MvccWriteTransaction : IDisposable
         _transaction.MetaFields[MvccMetaField.AppliedTerm] = applied.Term;
         _transaction.MetaFields[MvccMetaField.AppliedIndex] = applied.Index;
         _store.Commit(_transaction);
-        _ended = true;
+        _hasEnded = true;
     }
 
     /// <summary>Rolls back the batch, unless it was committed.</summary>
     public void Dispose()
     {
-        if (_ended)
+        if (_hasEnded)
             return;
-        _ended = true;
+        _hasEnded = true;
         _store.Rollback(_transaction);
     }
 
@@ -339,12 +340,12 @@ public sealed class MvccWriteTransaction : IDisposable
         _owner.Writer.ApplyPuts(_transaction);
     }
 
-    private long TakeRevision(out int subRevision)
+    private long AllocateRevision(out int subRevision)
     {
         subRevision = _nextSubRevision++;
         _transaction.MetaFields[MvccMetaField.Revision] = _commandRevision - 1;
         return _commandRevision;
     }
 
-    private void ThrowIfEnded() => ObjectDisposedException.ThrowIf(_ended, this);
+    private void ThrowIfEnded() => ObjectDisposedException.ThrowIf(_hasEnded, this);
 }

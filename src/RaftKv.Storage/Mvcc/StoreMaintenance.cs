@@ -18,36 +18,36 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
 
     private readonly HistorySweeper _sweeper = new(owner.Writer);
     private readonly ChangeCompactor _compactor = new(owner.Writer);
-    private readonly BufferedVersionMerger _merger = new(store, owner.VersionBuffer);
-    private readonly ValueFormatUpgrader _converter = new(store);
+    private readonly BufferedVersionMerger _merger = new(store, owner.BufferedVersionWriter);
+    private readonly ValueFormatUpgrader _valueUpgrader = new(store);
     private bool _isReserveLow;    // after the last sweep
-    private long _lastStepTransaction;       // the last slice's transaction number
+    private long _lastStepTransactionId;       // the last slice's transaction number
     private uint _smallestPageCount = uint.MaxValue;     // the smallest file size after a round, since the last sweep
     private int _ineffectiveShrinkRounds;
     private bool _isShrinking;
 
     /// <summary>Whether slices have freed enough pages to justify a checkpoint, and can free no more until it happens.</summary>
     public bool AwaitsCheckpoint => SweepNeedsCheckpoint
-        || (!SweepDue && (!_isShrinking || WaitsForIdle) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
-        && _lastStepTransaction > store.LastCheckpoint.Transaction && store.Shrinker.IsWorthCheckpoint(store.PendingReplayCost.Pages));
+        || (!IsSweepDue && (!_isShrinking || WaitsForIdle) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
+        && _lastStepTransactionId > store.LastCheckpoint.TransactionId && store.Shrinker.IsWorthCheckpoint(store.PendingReplayCost.Pages));
 
     /// <summary>Whether there is maintenance work to do.</summary>
-    public bool IsDue => SweepDue || ShrinkDue || _merger.IsDue(store.Current) || _converter.IsDue;
+    public bool IsDue => IsSweepDue || IsShrinkDue || _merger.IsDue(store.CurrentState) || _valueUpgrader.IsDue;
 
     /// <summary>Whether compacted versions should be removed now.</summary>
-    public bool SweepDue => owner.CompactionPending && !SweepNeedsCheckpoint;
+    public bool IsSweepDue => owner.CompactionPending && !SweepNeedsCheckpoint;
 
     /// <summary>Whether pages should be moved toward the start of the file.</summary>
-    public bool ShrinkDue => !SweepNeedsCheckpoint && !WaitsForIdle && (_isShrinking || (store.Shrinker.IsDue && MayBeginShrinkRound));
+    public bool IsShrinkDue => !SweepNeedsCheckpoint && !WaitsForIdle && (_isShrinking || (store.Shrinker.IsDue && MayBeginShrinkRound));
 
     private bool WaitsForIdle => shrinksWhenIdle && store.Shrinker.CanWaitForIdle;
 
     // Removing fragments copies their leaves. On a full disk, a checkpoint must free the originals before the copies use up the reserve.
-    private bool SweepNeedsCheckpoint => _isReserveLow && owner.CompactionPending && _lastStepTransaction > store.LastCheckpoint.Transaction;
+    private bool SweepNeedsCheckpoint => _isReserveLow && owner.CompactionPending && _lastStepTransactionId > store.LastCheckpoint.TransactionId;
 
     private bool MayBeginShrinkRound => _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
-        ? _lastStepTransaction <= store.LastCheckpoint.Transaction
-        : _lastStepTransaction < store.LastCheckpoint.Transaction;
+        ? _lastStepTransactionId <= store.LastCheckpoint.TransactionId
+        : _lastStepTransactionId < store.LastCheckpoint.TransactionId;
 
     /// <summary>Resets the count of shrink rounds that had no effect.</summary>
     public void RetryShrinking() => _ineffectiveShrinkRounds = 0;
@@ -58,14 +58,14 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
         if (!owner.CompactionPending)
             return false;
         using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
-        if (store.Space.IsDiskFull && batch.Versions.Format >= StoreFormat.PackedValues)
+        if (store.SpaceAllocator.IsDiskFull && batch.Versions.FormatVersion >= StoreFormat.PackedValues)
             changesMax = Math.Min(changesMax, ChangesOnFullDiskMax);
-        if (batch.Versions.Format >= StoreFormat.EmbeddedPreviousVersions)
+        if (batch.Versions.FormatVersion >= StoreFormat.EmbeddedPreviousVersions)
             _compactor.Step(batch.Transaction, batch.Versions, changesMax);
         else
             _sweeper.Step(batch.Transaction, batch.Versions, changesMax);
-        store.Writer.Values.RemoveFreedFragments(batch.Transaction);
-        _isReserveLow = store.Space.IsReserveLow;
+        store.Writer.ValueWriter.RemoveFreedFragments(batch.Transaction);
+        _isReserveLow = store.SpaceAllocator.IsReserveLow;
         CommitAndResetShrinking(batch);
         return owner.CompactionPending;
     }
@@ -73,24 +73,24 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
     public bool ConvertValues(int pagesMax)
     {
-        if (!_converter.IsDue)
+        if (!_valueUpgrader.IsDue)
             return false;
         using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
-        _converter.Step(batch.Transaction, pagesMax);
+        _valueUpgrader.Step(batch.Transaction, pagesMax);
         CommitAndResetShrinking(batch);
-        _converter.Advance();
-        return _converter.IsDue;
+        _valueUpgrader.OnStepCommitted();
+        return _valueUpgrader.IsDue;
     }
 
     /// <summary>Merges waiting versions into their leaves in a separate batch, if too many are waiting. Returns true if it ran a batch.</summary>
-    public bool MergeBuffered(int versionsMax)
+    public bool MergeBufferedVersions(int versionsMax)
     {
-        if (!_merger.IsDue(store.Current))
+        if (!_merger.IsDue(store.CurrentState))
             return false;
         using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
         _merger.Step(batch.Transaction, batch.Versions, versionsMax);
         batch.Commit(owner.Applied);
-        _merger.Advance();
+        _merger.OnStepCommitted();
         return true;
     }
 
@@ -119,7 +119,7 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
 
     private void Commit(MvccWriteTransaction batch)
     {
-        _lastStepTransaction = batch.Transaction.Number;
+        _lastStepTransactionId = batch.Transaction.Id;
         batch.Transaction.IsMaintenance = true;
         batch.Commit(owner.Applied);
     }

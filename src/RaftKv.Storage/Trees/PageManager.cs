@@ -12,9 +12,9 @@ internal sealed class PageManager : IDisposable
     public const int PagesReclaimedPerSlice = 4096;
 
     private readonly Func<uint, bool> _isBeingWritten;
-    private readonly List<uint> _released = [];
-    private readonly List<uint> _evictable = [];
-    private TreeState _current;
+    private readonly List<uint> _releasedPages = [];
+    private readonly List<uint> _evictablePages = [];
+    private TreeState _currentState;
     private volatile bool _closed;
 
     public PageManager(PageFile file, MetaPage meta, PageBitmap free, long cacheBytes, long reserveBytes, bool writesInBackground)
@@ -23,11 +23,11 @@ internal sealed class PageManager : IDisposable
         PageSizeBytes = file.PageSizeBytes;
         Cache = new TreePageCache(file, Readers, cacheBytes);
         FreeList = new PageFreeList(file.FirstPage, free);
-        Space = new FileSpaceAllocator(file, FreeList, reserveBytes);
+        SpaceAllocator = new FileSpaceAllocator(file, FreeList, reserveBytes);
         if (reserveBytes > 0)
             FreeList.TrimTail();     // the file may have been truncated, so trailing free pages may have no space
-        DurableTransaction = LatestCheckpointTransaction = meta.Transaction;
-        _current = new TreeState(meta.Transaction, meta.Trees, meta.MetaFields);
+        DurableTransactionId = LatestCheckpointTransactionId = meta.TransactionId;
+        _currentState = new TreeState(meta.TransactionId, meta.Trees, meta.MetaFields);
         WriterPageReader = new PageReader(Cache, Readers, Readers.Acquire());
         Spiller = new PageSpiller(file, Cache, writesInBackground ? new BackgroundPageWriter(file, Cache) : null);
         _isBeingWritten = Spiller.IsWriting;
@@ -43,27 +43,27 @@ internal sealed class PageManager : IDisposable
 
     public PageFreeList FreeList { get; }
 
-    public FileSpaceAllocator Space { get; }
+    public FileSpaceAllocator SpaceAllocator { get; }
 
     public int PageSizeBytes { get; }
 
     public PageReader WriterPageReader { get; }
 
     /// <summary>The transaction of the newest checkpoint, durable or running. No checkpoint contains pages created later.</summary>
-    public long LatestCheckpointTransaction { get; set; }
+    public long LatestCheckpointTransactionId { get; set; }
 
     /// <summary>Transaction of the newest durable checkpoint.</summary>
-    public long DurableTransaction { get; set; }
+    public long DurableTransactionId { get; set; }
 
     /// <summary>Transaction of the checkpoint that is being written; 0 while none is.</summary>
-    public long CheckpointingTransaction
+    public long CheckpointingTransactionId
     {
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);
     }
 
     /// <summary>The failure that left the file in an unknown state, or null.</summary>
-    public string? Failure { get; set; }
+    public string? FailureReason { get; set; }
 
     public bool IsClosed => _closed;
 
@@ -72,47 +72,48 @@ internal sealed class PageManager : IDisposable
     /// </summary>
     public long LongReaderSnapshot { get; private set; }
 
-    public TreeState Current => Volatile.Read(ref _current);
+    public TreeState CurrentState => Volatile.Read(ref _currentState);
 
     /// <summary>Notes a leaf that was filled sequentially and is unlikely to change. Writer only.</summary>
-    public void MarkFull(uint leaf) => Spiller.AddFullPage(leaf);
+    public void MarkLeafFull(uint leaf) => Spiller.AddFullPage(leaf);
 
     /// <summary>Spills pages to the file if too many are dirty. Writer only, between two changes.</summary>
-    public void SpillIfNeeded() => Spiller.SpillIfNeeded(CheckpointingTransaction);
+    public void SpillIfNeeded() => Spiller.SpillIfNeeded(CheckpointingTransactionId);
 
     /// <summary>Reclaims pages and grows the file before a transaction begins.</summary>
     public void PrepareTransaction()
     {
         ThrowIfUnusable();
-        Reclaim();
-        LongReaderSnapshot = Readers.NewestSnapshotUpTo(_current.Transaction - PageFreeList.LongReaderAgeTransactions);
-        Spiller.GrowInBackground(Space.GrowthTarget);
-        Spiller.WriteBackOverflowPages(CheckpointingTransaction);
+        ReclaimFreedPages();
+        LongReaderSnapshot = Readers.NewestSnapshotUpTo(_currentState.TransactionId - PageFreeList.LongReaderAgeTransactions);
+        Spiller.GrowInBackground(SpaceAllocator.GrowthTargetPageCount);
+        Spiller.WriteBackOverflowPages(CheckpointingTransactionId);
     }
 
     /// <summary>Makes new roots visible to readers that begin later.</summary>
-    public void Publish(TreeState state) => Volatile.Write(ref _current, state);
+    public void Publish(TreeState state) => Volatile.Write(ref _currentState, state);
 
     /// <summary>Frees some pages that no reader or checkpoint can reach. Returns true if more may remain.</summary>
-    public bool Reclaim()
+    public bool ReclaimFreedPages()
     {
-        _released.Clear();
-        _evictable.Clear();
-        long oldest = Readers.OldestSnapshot(_current.Transaction);
-        FreeList.ReclaimShortLivedPages(_current.Transaction, DurableTransaction, Readers, _isBeingWritten, _released);
-        bool hasMore = FreeList.Reclaim(oldest, DurableTransaction, PagesReclaimedPerSlice, _isBeingWritten, _released, _evictable);
-        if (_evictable.Count > 0)
-            Cache.Unload(_evictable);
-        if (_released.Count > 0)
-            Cache.Discard(_released);
+        _releasedPages.Clear();
+        _evictablePages.Clear();
+        long oldestSnapshot = Readers.OldestSnapshot(_currentState.TransactionId);
+        FreeList.ReclaimShortLivedPages(_currentState.TransactionId, DurableTransactionId, Readers, _isBeingWritten, _releasedPages);
+        bool hasMore = FreeList.Reclaim(
+            oldestSnapshot, DurableTransactionId, PagesReclaimedPerSlice, _isBeingWritten, _releasedPages, _evictablePages);
+        if (_evictablePages.Count > 0)
+            Cache.Unload(_evictablePages);
+        if (_releasedPages.Count > 0)
+            Cache.Discard(_releasedPages);
         return hasMore;
     }
 
     public void ThrowIfUnusable()
     {
         ObjectDisposedException.ThrowIf(_closed, this);
-        if (Failure is not null)
-            throw new StorageFailedException($"{File.Name}: the state of the file is unknown after an earlier failure; reopen it: {Failure}");
+        if (FailureReason is not null)
+            throw new StorageFailedException($"{File.Name}: the state of the file is unknown after an earlier failure; reopen it: {FailureReason}");
     }
 
     /// <summary>Stops all writing. The cache and the file stay open for the remaining readers.</summary>

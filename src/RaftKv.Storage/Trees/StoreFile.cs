@@ -9,27 +9,27 @@ internal static class StoreFile
     /// <summary>Creates an empty store under a temporary name and then renames it, so that a crash cannot leave a partial file.</summary>
     public static void Create(IStorageDirectory directory, string name, int pageSizeBytes)
     {
-        string temporary = name + ".new";
-        using (IStorageFile file = TemporaryFile.Create(directory, temporary))
+        string temporaryName = name + ".new";
+        using (IStorageFile file = TemporaryFile.Create(directory, temporaryName))
         {
             Initialize(file, pageSizeBytes);
             file.Flush();
         }
-        TemporaryFile.Commit(directory, temporary, name, overwrite: false);
+        TemporaryFile.Commit(directory, temporaryName, name, overwrite: false);
     }
 
     /// <summary>Writes an empty store to an empty file, without flushing it.</summary>
     public static void Initialize(IStorageFile file, int pageSizeBytes)
     {
         file.SetLength(PageFile.MetaAreaBytes);
-        WriteMeta(file, Empty(pageSizeBytes));
+        WriteMeta(file, CreateEmptyMeta(pageSizeBytes));
     }
 
     public static void WriteMeta(IStorageFile file, MetaPage meta)
     {
-        Span<byte> bytes = stackalloc byte[MetaPage.Bytes];
+        Span<byte> bytes = stackalloc byte[MetaPage.SizeBytes];
         meta.Write(bytes);
-        file.Write(meta.Sequence % 2 * MetaPage.SlotBytes, bytes);
+        file.Write(meta.CheckpointSequence % 2 * MetaPage.SlotBytes, bytes);
     }
 
     /// <summary>The newer valid meta.</summary>
@@ -39,24 +39,24 @@ internal static class StoreFile
         if (file.Length < PageFile.MetaAreaBytes)
             throw new StorageCorruptException(file.Name, 0, $"the file has {file.Length} bytes, too few for a store");
         MetaPage? newest = null;
-        Span<byte> bytes = stackalloc byte[MetaPage.Bytes];
+        Span<byte> bytes = stackalloc byte[MetaPage.SizeBytes];
         for (int slot = 0; slot < 2; slot++)
         {
             long offset = (long)slot * MetaPage.SlotBytes;
             file.ReadExactly(offset, bytes);
             MetaPage? meta = MetaPage.TryRead(bytes, file.Name, offset);
-            bool isNewer = newest is null || meta?.Sequence > newest.Sequence;
-            if (meta is not null && meta.Sequence % 2 == slot && isNewer)
+            bool isNewer = newest is null || meta?.CheckpointSequence > newest.CheckpointSequence;
+            if (meta is not null && meta.CheckpointSequence % 2 == slot && isNewer)
                 newest = meta;
         }
         return newest ?? throw new StorageCorruptException(file.Name, 0, "both meta pages are invalid");
     }
 
-    private static MetaPage Empty(int pageSizeBytes) => new()
+    private static MetaPage CreateEmptyMeta(int pageSizeBytes) => new()
     {
         PageSizeBytes = pageSizeBytes,
-        Sequence = 1,
-        Transaction = 0,
+        CheckpointSequence = 1,
+        TransactionId = 0,
         PageCount = (uint)((PageFile.MetaAreaBytes + pageSizeBytes - 1) / pageSizeBytes),
         FreeList = PagePointer.None,
         Trees = new TreeRoot[MetaPage.RootCount],

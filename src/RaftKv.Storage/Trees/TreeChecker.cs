@@ -20,7 +20,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     public List<string> Defects { get; } = [];
 
     /// <summary>Called for each page found, with the count so far.</summary>
-    public Action<long>? PageReached { get; set; }
+    public Action<long>? OnPageReached { get; set; }
 
     /// <summary>Pages found so far.</summary>
     public PageBitmap ReachedPages { get; } = NewBitmap(pageCount);
@@ -28,22 +28,22 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     /// <summary>Checks all trees of one state, and their values.</summary>
     public void Check(TreeRoot[] trees)
     {
-        Check(MetaPage.FragmentTree, trees[MetaPage.FragmentTree]);
+        Check(MetaPage.FragmentTreeId, trees[MetaPage.FragmentTreeId]);
         // A damaged page of fragments is reported once, and not again for each value in it.
-        _fragmentRoot = Defects.Count == 0 ? trees[MetaPage.FragmentTree].Root : null;
-        for (int tree = 0; tree < MetaPage.TreeCount; tree++)
-            Check(tree, trees[tree]);
-        if (!_fragmentCoverage.IsBalanced && Defects.Count == 0)
+        _fragmentRoot = Defects.Count == 0 ? trees[MetaPage.FragmentTreeId].Root : null;
+        for (int treeId = 0; treeId < MetaPage.TreeCount; treeId++)
+            Check(treeId, trees[treeId]);
+        if (!_fragmentCoverage.FragmentsMatchReferences && Defects.Count == 0)
             Report($"the fragments hold {_fragmentCoverage.StoredBytes} bytes, but values refer to {_fragmentCoverage.ReferencedBytes} bytes");
     }
 
-    private void Check(int tree, TreeRoot root)
+    private void Check(int treeId, TreeRoot root)
     {
         long count = 0;
         if (!root.Root.IsNone)
-            count = CheckPage(tree, root.Root, -1, null, null);
+            count = CheckPage(treeId, root.Root, -1, null, null);
         if (count != root.Count && Defects.Count == 0)
-            Report($"tree {tree} holds {count} entries but its root says {root.Count}");
+            Report($"tree {treeId} holds {count} entries but its root says {root.Count}");
     }
 
     public void MarkReached(uint page, string source)
@@ -53,7 +53,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         else if (ReachedPages[page])
             Report($"page {page} is used twice, the second time by {source}");
         else
-            Mark(page);
+            SetReachedBit(page);
     }
 
     public void Report(string defect)
@@ -62,19 +62,19 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             Defects.Add(defect);
     }
 
-    private void Mark(uint page)
+    private void SetReachedBit(uint page)
     {
         ReachedPages.Set(page);
-        PageReached?.Invoke(ReachedPages.Count);
+        OnPageReached?.Invoke(ReachedPages.Count);
     }
 
     private static PageBitmap NewBitmap(uint pageCount) => new(pageCount);
 
     // Returns the number of entries below. Bounds are the separators around the page: low inclusive, high exclusive.
-    private long CheckPage(int tree, PagePointer pointer, int level, byte[]? low, byte[]? high)
+    private long CheckPage(int treeId, PagePointer pointer, int level, byte[]? lowKey, byte[]? highKey)
     {
         int defectsBefore = Defects.Count;
-        MarkReached(pointer.Page, $"tree {tree}");
+        MarkReached(pointer.Page, $"tree {treeId}");
         if (Defects.Count > defectsBefore || Load(pointer) is not byte[] bytes)
             return 0;
         fixed (byte* address = bytes)
@@ -85,10 +85,10 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
                 Report($"page {pointer.Page} has tree level {page.Level}, but level {level} was expected");
                 return 0;
             }
-            CheckOrder(page, pointer.Page, low, high);
+            CheckOrder(page, pointer.Page, lowKey, highKey);
             if (!page.IsLeaf)
-                return CheckBranch(tree, page, low, high);
-            return tree == MetaPage.FragmentTree ? CheckFragments(page, high) : CheckLeaf(page);
+                return CheckBranch(treeId, page, lowKey, highKey);
+            return treeId == MetaPage.FragmentTreeId ? CheckFragments(page, highKey) : CheckLeaf(page);
         }
     }
 
@@ -98,27 +98,27 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         {
             CheckKeyOverflow(page, i);
             if ((page.ValueLengthAndFlag(i) & NodePage.OverflowFlag) != 0)
-                CheckValue(page.Number, page.GetValueReference(i));
+                CheckValue(page.PageNumber, page.GetValueReference(i));
         }
         return page.Count;
     }
 
-    private long CheckFragments(NodePage page, byte[]? high)
+    private long CheckFragments(NodePage page, byte[]? highKey)
     {
-        Span<byte> end = stackalloc byte[ValueFragmentTree.KeyBytes];
+        Span<byte> endKey = stackalloc byte[ValueFragmentTree.KeyBytes];
         for (int i = 0; i < page.Count; i++)
         {
             if (page.KeyLength(i) != ValueFragmentTree.KeyBytes || page.HasOverflow(i))
             {
-                Report($"page {page.Number} has an entry at slot {i} that is not a fragment");
+                Report($"page {page.PageNumber} has an entry at slot {i} that is not a fragment");
                 continue;
             }
             long position = ValueFragmentTree.PositionOf(page, i, store.File);
             _fragmentCoverage.AddFragment(position, page.Value(i).Length);
-            ValueFragmentTree.WriteKey(end, position + page.Value(i).Length);
+            ValueFragmentTree.WriteKey(endKey, position + page.Value(i).Length);
         }
-        if (high is not null && end.SequenceCompareTo(high) > 0)
-            Report($"the last fragment of page {page.Number} extends into the range of the next page");
+        if (highKey is not null && endKey.SequenceCompareTo(highKey) > 0)
+            Report($"the last fragment of page {page.PageNumber} extends into the range of the next page");
         return page.Count;
     }
 
@@ -150,64 +150,64 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         }
     }
 
-    private long CheckBranch(int tree, NodePage page, byte[]? low, byte[]? high)
+    private long CheckBranch(int treeId, NodePage page, byte[]? lowKey, byte[]? highKey)
     {
         long count = 0;
         for (int i = 0; i < page.Count && Defects.Count < DefectsMax; i++)
         {
             CheckKeyOverflow(page, i);
-            byte[]? from = i == 0 ? low : KeyOf(page, i);
-            byte[]? to = i + 1 < page.Count ? KeyOf(page, i + 1) : high;
+            byte[]? childLowKey = i == 0 ? lowKey : KeyOf(page, i);
+            byte[]? childHighKey = i + 1 < page.Count ? KeyOf(page, i + 1) : highKey;
             long overflowCountBefore = _overflowCount;
-            long childEntries = CheckPage(tree, page.Child(i), page.Level - 1, from, to);
-            if (childEntries != page.SubtreeEntryCount(i) && Defects.Count == 0)
-                Report($"page {page.Number} counts {page.SubtreeEntryCount(i)} entries below slot {i} but there are {childEntries}");
+            long childEntryCount = CheckPage(treeId, page.Child(i), page.Level - 1, childLowKey, childHighKey);
+            if (childEntryCount != page.SubtreeEntryCount(i) && Defects.Count == 0)
+                Report($"page {page.PageNumber} counts {page.SubtreeEntryCount(i)} entries below slot {i} but there are {childEntryCount}");
             if (page.HasNoOverflow(i) && _overflowCount > overflowCountBefore)
-                Report($"page {page.Number} marks the subtree at slot {i} as having no overflow pages, but it has some");
-            count += childEntries;
+                Report($"page {page.PageNumber} marks the subtree at slot {i} as having no overflow pages, but it has some");
+            count += childEntryCount;
         }
         return count;
     }
 
-    private void CheckOrder(NodePage page, uint number, byte[]? low, byte[]? high)
+    private void CheckOrder(NodePage page, uint pageNumber, byte[]? lowKey, byte[]? highKey)
     {
-        byte[]? last = low;
-        bool first = true;
+        byte[]? previousKey = lowKey;
+        bool isFirstKey = true;
         for (int i = page.IsLeaf ? 0 : 1; i < page.Count; i++)
         {
             if (KeyOf(page, i) is not byte[] key)
                 continue;
-            int comparison = last is null ? 1 : key.AsSpan().SequenceCompareTo(last);
-            if (comparison < 0 || (comparison == 0 && !first) || (high is not null && key.AsSpan().SequenceCompareTo(high) >= 0))
+            int comparison = previousKey is null ? 1 : key.AsSpan().SequenceCompareTo(previousKey);
+            if (comparison < 0 || (comparison == 0 && !isFirstKey) || (highKey is not null && key.AsSpan().SequenceCompareTo(highKey) >= 0))
             {
-                Report($"page {number} has its keys out of order at slot {i}");
+                Report($"page {pageNumber} has its keys out of order at slot {i}");
                 return;
             }
-            last = key;
-            first = false;
+            previousKey = key;
+            isFirstKey = false;
         }
     }
 
     private void CheckKeyOverflow(NodePage page, int index)
     {
         if (page.IsLongKey(index))
-            CheckOverflow("a key", page.Number, page.GetKeyOverflow(index));
+            CheckOverflow("a key", page.PageNumber, page.GetKeyOverflow(index));
     }
 
     private void CheckOverflow(string source, uint ownerPage, OverflowReference overflow)
     {
         _overflowCount++;
-        uint pages = overflow.PageCount(store.PageSizeBytes);
-        for (uint i = 0; i < pages && Defects.Count < DefectsMax; i++)
+        uint overflowPageCount = overflow.PageCount(store.PageSizeBytes);
+        for (uint i = 0; i < overflowPageCount && Defects.Count < DefectsMax; i++)
             MarkReached(overflow.Page + i, $"{source} of page {ownerPage}");
         uint runningChecksum = uint.MaxValue;
         try
         {
-            for (long done = 0; done < overflow.Length; done += _overflowBuffer.Length)
+            for (long checkedBytes = 0; checkedBytes < overflow.Length; checkedBytes += _overflowBuffer.Length)
             {
-                Span<byte> part = _overflowBuffer.AsSpan(0, (int)Math.Min(_overflowBuffer.Length, overflow.Length - done));
-                store.File.ReadUnchecked(store.File.OffsetOf(overflow.Page) + done, part);
-                runningChecksum = PageChecksum.Append(runningChecksum, part);
+                Span<byte> chunk = _overflowBuffer.AsSpan(0, (int)Math.Min(_overflowBuffer.Length, overflow.Length - checkedBytes));
+                store.File.ReadUnchecked(store.File.OffsetOf(overflow.Page) + checkedBytes, chunk);
+                runningChecksum = PageChecksum.Append(runningChecksum, chunk);
             }
         }
         catch (StorageException exception) when (IsUnreadable(exception))

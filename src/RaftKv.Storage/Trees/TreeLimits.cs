@@ -18,14 +18,14 @@ internal static class TreeLimits
 
     /// <summary>Returns the length of the longest key that is stored fully inline.</summary>
     public static int InlineKeyBytesMax(int pageSizeBytes)
-        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellHeaderBytes - OverflowReference.Bytes - ValueBytesMin;
+        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellHeaderBytes - OverflowReference.SizeBytes - ValueBytesMin;
 
     /// <summary>How many bytes of a longer key are in its cell.</summary>
     public static int LongKeyInlineBytes(int pageSizeBytes) => pageSizeBytes / 16;
 
     /// <summary>Bytes that a key takes in its cell.</summary>
     public static int StoredKeyBytes(int pageSizeBytes, int keyBytes)
-        => keyBytes <= InlineKeyBytesMax(pageSizeBytes) ? keyBytes : LongKeyInlineBytes(pageSizeBytes) + OverflowReference.Bytes;
+        => keyBytes <= InlineKeyBytesMax(pageSizeBytes) ? keyBytes : LongKeyInlineBytes(pageSizeBytes) + OverflowReference.SizeBytes;
 
     /// <summary>The most bytes of value that fit the cell of a key.</summary>
     public static int InlineValueBytesMax(int pageSizeBytes, int keyBytes)

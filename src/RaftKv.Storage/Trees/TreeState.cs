@@ -3,9 +3,9 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>All trees as of one published transaction. Immutable; readers hold one for as long as they read.</summary>
-internal sealed class TreeState(long transaction, TreeRoot[] trees, long[] metaFields)
+internal sealed class TreeState(long transactionId, TreeRoot[] trees, long[] metaFields)
 {
-    public long Transaction => transaction;
+    public long TransactionId => transactionId;
 
     public TreeRoot[] Trees => trees;
 

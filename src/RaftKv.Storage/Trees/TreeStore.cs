@@ -26,11 +26,11 @@ internal sealed class TreeStore : IDisposable
 
     public PageFreeList FreeList => Pages.FreeList;
 
-    public FileSpaceAllocator Space => Pages.Space;
+    public FileSpaceAllocator SpaceAllocator => Pages.SpaceAllocator;
 
     public int PageSizeBytes => Pages.PageSizeBytes;
 
-    public TreeState Current => Pages.Current;
+    public TreeState CurrentState => Pages.CurrentState;
 
     /// <inheritdoc cref="Checkpointer.LastCheckpoint"/>
     public MetaPage LastCheckpoint => _checkpointer.LastCheckpoint;
@@ -59,10 +59,10 @@ internal sealed class TreeStore : IDisposable
         try
         {
             MetaPage meta = StoreFile.ReadMeta(file);
-            var pages = new PageFile(file, meta.PageSizeBytes);
+            var pageFile = new PageFile(file, meta.PageSizeBytes);
             var freeListPages = new List<uint>();
-            PageBitmap free = FreeListCodec.Read(pages, meta, freeListPages);
-            return new TreeStore(new PageManager(pages, meta, free, cacheBytes, reserveBytes, writesInBackground), meta, freeListPages);
+            PageBitmap freePages = FreeListCodec.Read(pageFile, meta, freeListPages);
+            return new TreeStore(new PageManager(pageFile, meta, freePages, cacheBytes, reserveBytes, writesInBackground), meta, freeListPages);
         }
         catch
         {
@@ -95,10 +95,10 @@ internal sealed class TreeStore : IDisposable
         ReaderSlot slot = Pages.Readers.Acquire();
         do
         {
-            state = Current;
-            Interlocked.Exchange(ref slot.Snapshot, state.Transaction);
+            state = CurrentState;
+            Interlocked.Exchange(ref slot.SnapshotTransactionId, state.TransactionId);
         }
-        while (!ReferenceEquals(state, Current));
+        while (!ReferenceEquals(state, CurrentState));
         return slot;
     }
 
@@ -118,17 +118,17 @@ internal sealed class TreeStore : IDisposable
     }
 
     /// <summary>Begins a read with a consistent root, set of free pages and set of free list pages. A page in none of them has leaked.</summary>
-    public PageReader BeginCheck(out TreeState state, out PageBitmap free, out IReadOnlyList<uint> freeListPages)
+    public PageReader BeginCheck(out TreeState state, out PageBitmap freePages, out IReadOnlyList<uint> freeListPages)
     {
         _checkpointer.Suspend();
         try
         {
-            free = FreeList.GetFreePagesForCheckpoint();
+            freePages = FreeList.GetFreePagesForCheckpoint();
             freeListPages = [.. _checkpointer.FreeListPages];
             PageReader reader = BeginRead(out state);
             // Register as older than the root. The check verifies copies of pages, so it needs checksums that a checkpoint of this root would
             // discard.
-            Interlocked.Exchange(ref reader.Slot.Snapshot, state.Transaction - 1);
+            Interlocked.Exchange(ref reader.Slot.SnapshotTransactionId, state.TransactionId - 1);
             return reader;
         }
         finally
@@ -146,7 +146,7 @@ internal sealed class TreeStore : IDisposable
             ObjectDisposedException.ThrowIf(Pages.IsClosed, this);
             meta = LastCheckpoint;
             ReaderSlot slot = Pages.Readers.Acquire();
-            Interlocked.Exchange(ref slot.Snapshot, meta.Transaction);
+            Interlocked.Exchange(ref slot.SnapshotTransactionId, meta.TransactionId);
             return new PageReader(Cache, Pages.Readers, slot);
         }
         finally
@@ -163,7 +163,7 @@ internal sealed class TreeStore : IDisposable
         {
             Pages.PrepareTransaction();
             _pageLists.Clear();
-            return new TreeTransaction(Pages, Current, _pageLists);
+            return new TreeTransaction(Pages, CurrentState, _pageLists);
         }
         catch
         {
@@ -179,7 +179,7 @@ internal sealed class TreeStore : IDisposable
         try
         {
             Pages.ThrowIfUnusable();
-            return Space.KeepHeadroom();
+            return SpaceAllocator.KeepHeadroom();
         }
         finally
         {
@@ -193,19 +193,19 @@ internal sealed class TreeStore : IDisposable
     public void Commit(TreeTransaction transaction)
     {
         transaction.ThrowIfChangeFailed();
-        Writer.Values.RemoveFreedFragments(transaction);
-        if (Pages.CheckpointingTransaction != 0)
+        Writer.ValueWriter.RemoveFreedFragments(transaction);
+        if (Pages.CheckpointingTransactionId != 0)
         {
             Pages.WriterPageReader.Pin();
             Cache.Checksums.FillChildChecksums(transaction.BranchesNeedingChecksums);
         }
-        Pages.Publish(new TreeState(transaction.Number, transaction.Trees, transaction.MetaFields));
-        FreeList.AddFreed(transaction.Number, transaction.FreedVolatile, inCheckpoint: false);
+        Pages.Publish(new TreeState(transaction.Id, transaction.Trees, transaction.MetaFields));
+        FreeList.AddFreedPages(transaction.Id, transaction.FreedVolatilePages, inCheckpoint: false);
         FreeList.AddShortLivedPages(
-            transaction.Number, transaction.FreedShortLived, transaction.OldestShortLivedPageTransaction, inCheckpoint: false);
+            transaction.Id, transaction.FreedShortLivedPages, transaction.OldestShortLivedPageTransactionId, inCheckpoint: false);
         FreeList.AddShortLivedPages(
-            transaction.Number, transaction.FreedShortLivedDurable, transaction.OldestShortLivedPageTransaction, inCheckpoint: true);
-        FreeList.AddFreed(transaction.Number, transaction.FreedDurable, inCheckpoint: true);
+            transaction.Id, transaction.FreedShortLivedDurablePages, transaction.OldestShortLivedPageTransactionId, inCheckpoint: true);
+        FreeList.AddFreedPages(transaction.Id, transaction.FreedDurablePages, inCheckpoint: true);
         _checkpointer.OnCommit(transaction);
         Shrinker.OnCommit(transaction);
         Pages.WriterPageReader.Unpin();
@@ -217,8 +217,8 @@ internal sealed class TreeStore : IDisposable
     {
         Pages.WriterPageReader.Unpin();
         Pages.Spiller.WaitForWrites();
-        Cache.Discard(transaction.Created);
-        foreach (uint page in transaction.Created)
+        Cache.Discard(transaction.CreatedPages);
+        foreach (uint page in transaction.CreatedPages)
             FreeList.Return(page);
         _writeLock.Leave();
     }

@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>Reads entries from their segments and verifies their checksums. Nearby entries are combined into one read.</summary>
-internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, List<WalEntry> destination)
+internal sealed class EntryReader(long groupId, IBlockCodec codec, long maxBytes, List<WalEntry> destination)
 {
     // The maximum size of a combined read. Larger arrays go to the large object heap, which only a full GC frees.
     private const int BatchBytesMax = 80 << 10;
@@ -13,26 +13,26 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     private int _entriesRead;
 
     /// <summary>Reads the entries at the given locations, up to the byte limit.</summary>
-    /// <param name="first">The first entry's index. The other entries are consecutive.</param>
+    /// <param name="firstIndex">The first entry's index. The other entries are consecutive.</param>
     /// <param name="locations">The entries' locations, in pinned segments.</param>
     /// <returns>How many were read.</returns>
-    public int Read(long first, ReadOnlySpan<EntryLocation> locations)
+    public int Read(long firstIndex, ReadOnlySpan<EntryLocation> locations)
     {
         while (!locations.IsEmpty)
         {
             if (locations[0].Length == EntryLocation.LostEntryLength)
-                throw CorruptionError(locations[0], $"entry {first} of group {group} was lost in a damaged region before this offset");
+                throw CorruptionError(locations[0], $"entry {firstIndex} of group {groupId} was lost in a damaged region before this offset");
             int batchCount = CountAdjacent(locations);
-            if (!TryReadBatch(first, locations[..batchCount], out bool shouldContinue))
+            if (!TryReadBatch(firstIndex, locations[..batchCount], out bool shouldContinue))
             {
                 // The unreadable sector may be between two entries, so retry with a single entry.
                 batchCount = 1;
-                if (!TryReadBatch(first, locations[..batchCount], out shouldContinue))
-                    throw CorruptionError(locations[0], $"the device cannot read entry {first} of group {group}");
+                if (!TryReadBatch(firstIndex, locations[..batchCount], out shouldContinue))
+                    throw CorruptionError(locations[0], $"the device cannot read entry {firstIndex} of group {groupId}");
             }
             if (!shouldContinue)
                 break;
-            first += batchCount;
+            firstIndex += batchCount;
             locations = locations[batchCount..];
         }
 
@@ -40,29 +40,29 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     }
 
     /// <summary>Returns the header of a record, which must be the given entry and intact.</summary>
-    public static RecordHeader Verify(EntryLocation location, ReadOnlySpan<byte> record, long group, long index)
+    public static RecordHeader Verify(EntryLocation location, ReadOnlySpan<byte> record, long groupId, long index)
     {
         bool isIntact = RecordHeader.TryRead(record, location.Segment.Header.ChecksumSeed, location.Offset, out RecordHeader header)
             && header.Type is RecordType.Entry or RecordType.Repair
-            && header.Group == group && header.Index == index && header.PayloadLength == location.Length
-            && Crc32C.Compute(record[RecordHeader.Bytes..]) == header.PayloadChecksum;
-        return isIntact ? header : throw CorruptionError(location, $"entry {index} of group {group} is damaged");
+            && header.GroupId == groupId && header.Index == index && header.PayloadLength == location.Length
+            && Crc32C.Compute(record[RecordHeader.SizeBytes..]) == header.PayloadChecksum;
+        return isIntact ? header : throw CorruptionError(location, $"entry {index} of group {groupId} is damaged");
     }
 
     private static int CountAdjacent(ReadOnlySpan<EntryLocation> locations)
     {
-        EntryLocation start = locations[0];
-        long end = start.Offset + RecordHeader.SizeOf(start.Length);
+        EntryLocation firstLocation = locations[0];
+        long endOffset = firstLocation.Offset + RecordHeader.SizeOf(firstLocation.Length);
         int count = 1;
         while (count < locations.Length)
         {
             EntryLocation next = locations[count];
             long nextEnd = next.Offset + RecordHeader.SizeOf(next.Length);
-            bool isIntact = next.Length != EntryLocation.LostEntryLength && next.Segment == start.Segment;
-            bool isClose = next.Offset >= end && next.Offset - end <= GapBytesMax;
-            if (!isIntact || !isClose || nextEnd - start.Offset > BatchBytesMax)
+            bool isIntact = next.Length != EntryLocation.LostEntryLength && next.Segment == firstLocation.Segment;
+            bool isWithinGapLimit = next.Offset >= endOffset && next.Offset - endOffset <= GapBytesMax;
+            if (!isIntact || !isWithinGapLimit || nextEnd - firstLocation.Offset > BatchBytesMax)
                 break;
-            end = nextEnd;
+            endOffset = nextEnd;
             count++;
         }
 
@@ -70,11 +70,11 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     }
 
     // Returns false on a read error.
-    private bool TryReadBatch(long first, ReadOnlySpan<EntryLocation> locations, out bool shouldContinue)
+    private bool TryReadBatch(long firstIndex, ReadOnlySpan<EntryLocation> locations, out bool shouldContinue)
     {
         try
         {
-            shouldContinue = ReadBatch(first, locations);
+            shouldContinue = ReadBatch(firstIndex, locations);
             return true;
         }
         catch (StorageIoException)
@@ -84,19 +84,19 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         }
     }
 
-    private bool ReadBatch(long first, ReadOnlySpan<EntryLocation> locations)
+    private bool ReadBatch(long firstIndex, ReadOnlySpan<EntryLocation> locations)
     {
         Segment segment = locations[0].Segment;
-        long start = locations[0].Offset;
+        long startOffset = locations[0].Offset;
         EntryLocation last = locations[^1];
-        byte[] buffer = GC.AllocateUninitializedArray<byte>((int)(last.Offset + RecordHeader.SizeOf(last.Length) - start));
-        segment.File.ReadExactly(start, buffer);
+        byte[] buffer = GC.AllocateUninitializedArray<byte>((int)(last.Offset + RecordHeader.SizeOf(last.Length) - startOffset));
+        segment.File.ReadExactly(startOffset, buffer);
         for (int i = 0; i < locations.Length; i++)
         {
             EntryLocation location = locations[i];
-            int begin = (int)(location.Offset - start);
-            ReadOnlyMemory<byte> record = buffer.AsMemory(begin, RecordHeader.SizeOf(location.Length));
-            WalEntry entry = Decode(location, record, first + i);
+            int bufferOffset = (int)(location.Offset - startOffset);
+            ReadOnlyMemory<byte> record = buffer.AsMemory(bufferOffset, RecordHeader.SizeOf(location.Length));
+            WalEntry entry = Decode(location, record, firstIndex + i);
             _bytesRead += entry.Payload.Length;
             if (_bytesRead > maxBytes && _entriesRead > 0)
                 return false;
@@ -109,19 +109,19 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
 
     private WalEntry Decode(EntryLocation location, ReadOnlyMemory<byte> record, long index)
     {
-        RecordHeader header = Verify(location, record.Span, group, index);
-        ReadOnlyMemory<byte> payload = record.Slice(RecordHeader.Bytes, header.PayloadLength);
+        RecordHeader header = Verify(location, record.Span, groupId, index);
+        ReadOnlyMemory<byte> payload = record.Slice(RecordHeader.SizeBytes, header.PayloadLength);
         if ((header.Flags & RecordFlags.Compressed) != 0)
             payload = Decompress(location, payload.Span, header);
         return new WalEntry(index, header.Tag, header.Kind, payload);
     }
 
-    private byte[] Decompress(EntryLocation location, ReadOnlySpan<byte> stored, RecordHeader header)
+    private byte[] Decompress(EntryLocation location, ReadOnlySpan<byte> compressedPayload, RecordHeader header)
     {
-        byte[] raw = GC.AllocateUninitializedArray<byte>(header.RawLength);
-        return codec.TryDecompress(stored, raw)
-            ? raw
-            : throw CorruptionError(location, $"entry {header.Index} of group {group} is intact but does not decompress");
+        byte[] uncompressedPayload = GC.AllocateUninitializedArray<byte>(header.UncompressedLength);
+        return codec.TryDecompress(compressedPayload, uncompressedPayload)
+            ? uncompressedPayload
+            : throw CorruptionError(location, $"entry {header.Index} of group {groupId} is intact but does not decompress");
     }
 
     private static StorageCorruptException CorruptionError(EntryLocation location, string reason) =>

@@ -3,11 +3,11 @@ namespace RaftKv.Storage.Wal;
 /// <summary>The storage behind a <see cref="WriteAheadLog"/>. That class has the same members and documents them.</summary>
 internal interface ILogBackend : IDisposable
 {
-    WalRecoveryReport Recovery { get; }
+    WalRecoveryReport RecoveryReport { get; }
 
-    long Identity { get; }
+    long LogIdentity { get; }
 
-    IReadOnlyList<long> Groups { get; }
+    IReadOnlyList<long> GroupIds { get; }
 
     bool HasRoom { get; }
 
@@ -15,19 +15,19 @@ internal interface ILogBackend : IDisposable
 
     void Append(WalBatch batch);
 
-    long FirstIndex(long group);
+    long FirstIndex(long groupId);
 
-    long LastIndex(long group);
+    long LastIndex(long groupId);
 
-    long Tag(long group, long index);
+    long TagAt(long groupId, long index);
 
-    IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long group);
+    IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long groupId);
 
-    ReadOnlyMemory<byte> State(long group);
+    ReadOnlyMemory<byte> GetState(long groupId);
 
-    int Read(long group, long first, long last, long maxBytes, List<WalEntry> into);
+    int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination);
 
-    void Release(long group, long throughIndex);
+    void Release(long groupId, long throughIndex);
 
     void RetryReserveSpace();
 

@@ -15,20 +15,20 @@ internal sealed class SegmentLog : ILogBackend
 
     private SegmentLog(RecoveredLog recovered, WalOptions options)
     {
-        Recovery = recovered.Report;
-        Identity = recovered.Identity;
+        RecoveryReport = recovered.Report;
+        LogIdentity = recovered.LogIdentity;
         _options = options;
-        _files = recovered.Files;
+        _files = recovered.FileManager;
         _state = new LogState(recovered);
         _writer = new LogWriter(_state, recovered, options);
         _queue = new GroupCommitQueue(_writer.WriteBytesMax, _writer.Commit);
     }
 
-    public WalRecoveryReport Recovery { get; }
+    public WalRecoveryReport RecoveryReport { get; }
 
-    public long Identity { get; }
+    public long LogIdentity { get; }
 
-    public IReadOnlyList<long> Groups
+    public IReadOnlyList<long> GroupIds
     {
         get
         {
@@ -47,7 +47,7 @@ internal sealed class SegmentLog : ILogBackend
     public long LayoutVersion => _state.LayoutVersion;
 
     /// <summary>The number of the segment that is being written.</summary>
-    public long CurrentSegment
+    public long CurrentSegmentSequence
     {
         get
         {
@@ -80,48 +80,48 @@ internal sealed class SegmentLog : ILogBackend
         Submit(batch);
     }
 
-    public long FirstIndex(long group)
+    public long FirstIndex(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.First : 1;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.FirstIndex : 1;
     }
 
-    public long LastIndex(long group)
+    public long LastIndex(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.Last : 0;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.LastIndex : 0;
     }
 
-    public long Tag(long group, long index)
+    public long TagAt(long groupId, long index)
     {
         lock (_state.Gate)
-            return RequireRange(group, index, index).TagAt(index);
+            return RequireRange(groupId, index, index).TagAt(index);
     }
 
-    public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long group)
+    public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.CopyTagRuns() : [];
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.CopyTagRuns() : [];
     }
 
-    public ReadOnlyMemory<byte> State(long group)
+    public ReadOnlyMemory<byte> GetState(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.State : ReadOnlyMemory<byte>.Empty;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.State : ReadOnlyMemory<byte>.Empty;
     }
 
-    public int Read(long group, long first, long last, long maxBytes, List<WalEntry> into)
+    public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)
     {
         List<EntryLocation> locations = [];
         lock (_state.Gate)
         {
-            WalGroupIndex log = RequireRange(group, first, last);
+            WalGroupIndex groupIndex = RequireRange(groupId, firstIndex, lastIndex);
             long bytes = 0;
-            for (long index = first; index <= last; index++)
+            for (long index = firstIndex; index <= lastIndex; index++)
             {
-                EntryLocation location = log.Locate(index);
+                EntryLocation location = groupIndex.Locate(index);
                 bytes += location.Length;
-                if (bytes > maxBytes && index > first)
+                if (bytes > maxBytes && index > firstIndex)
                     break;
                 locations.Add(location);
                 location.Segment.PinCount++;
@@ -130,8 +130,8 @@ internal sealed class SegmentLog : ILogBackend
 
         try
         {
-            EntryReader reader = new(group, _options.Codec, maxBytes, into);
-            return reader.Read(first, CollectionsMarshal.AsSpan(locations));
+            EntryReader reader = new(groupId, _options.Codec, maxBytes, destination);
+            return reader.Read(firstIndex, CollectionsMarshal.AsSpan(locations));
         }
         finally
         {
@@ -140,26 +140,26 @@ internal sealed class SegmentLog : ILogBackend
         }
     }
 
-    public void Release(long group, long throughIndex)
+    public void Release(long groupId, long throughIndex)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         lock (_state.Gate)
-            _state.Release(group, throughIndex);
+            _state.Release(groupId, throughIndex);
     }
 
     /// <inheritdoc cref="LogState.GetUsageByGroup"/>
     public List<GroupLogUsage> GetUsageByGroup()
     {
         lock (_state.Gate)
-            return _state.GetUsageByGroup(erasedBefore: _files.FirstReusableSegment);
+            return _state.GetUsageByGroup(erasedBeforeSegment: _files.FirstReusableSegment);
     }
 
     /// <summary>Copies all entries of some groups to the end of the log, and frees the segments that no group needs any more.</summary>
     /// <exception cref="StorageException">An entry is damaged, or the write failed as an append can. The groups still have their entries.</exception>
-    public void Relocate(IEnumerable<long> groups)
+    public void RelocateEntries(IEnumerable<long> groupIds)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        _writer.Relocate(groups);
+        _writer.RelocateEntries(groupIds);
         // A separate write frees the originals. Damage to the log's last write looks like a crash, and would silently lose the only copies.
         Submit(CreateDurabilityMarkBatch());
     }
@@ -172,9 +172,9 @@ internal sealed class SegmentLog : ILogBackend
     }
 
     public IReadOnlyList<string> CopyDamagedSegments() =>
-        [.. Recovery.Damage.Select(damage => damage.File).Distinct().Select(_files.CopyDamagedFile).OfType<string>()];
+        [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_files.CopyDamagedFile).OfType<string>()];
 
-    public IReadOnlyList<string> DeleteDamagedSegments() => _files.DeleteDamaged();
+    public IReadOnlyList<string> DeleteDamagedSegments() => _files.DeleteDamagedCopies();
 
     public void BeginErasure()
     {
@@ -188,13 +188,13 @@ internal sealed class SegmentLog : ILogBackend
         ObjectDisposedException.ThrowIf(_disposed, this);
         // A release becomes durable with the next write, which also drops the segments that it has freed.
         Submit(CreateDurabilityMarkBatch());
-        long first = _files.FirstReusableSegment;
+        long firstReusableSegment = _files.FirstReusableSegment;
         lock (_state.Gate)
         {
-            if (_state.FirstRetainedSegment < first)
+            if (_state.FirstRetainedSegment < firstReusableSegment)
                 return false;
         }
-        _files.DeleteSegmentsOutside(first, long.MaxValue);
+        _files.DeleteSegmentsOutside(firstReusableSegment, long.MaxValue);
         return true;
     }
 
@@ -221,9 +221,9 @@ internal sealed class SegmentLog : ILogBackend
     // Creates a batch with one empty mark record.
     private static WalBatch CreateDurabilityMarkBatch()
     {
-        WalBatch mark = new();
-        mark.Add(RecordType.Mark, 0, 0, 0, 0, []);
-        return mark;
+        WalBatch markBatch = new();
+        markBatch.Add(RecordType.Mark, 0, 0, 0, 0, []);
+        return markBatch;
     }
 
     private static StorageException CloneException(StorageException error) => error switch
@@ -243,11 +243,14 @@ internal sealed class SegmentLog : ILogBackend
             throw CloneException(error);
     }
 
-    private WalGroupIndex RequireRange(long group, long first, long last)
+    private WalGroupIndex RequireRange(long groupId, long first, long lastIndex)
     {
-        if (_state.Groups.TryGetValue(group, out WalGroupIndex? log) && first >= log.First && last <= log.Last && first <= last)
-            return log;
+        if (_state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) && first >= groupIndex.FirstIndex && lastIndex <= groupIndex.LastIndex
+            && first <= lastIndex)
+            return groupIndex;
         throw new ArgumentOutOfRangeException(
-            nameof(first), $"Group {group} has entries {log?.First ?? 1} to {log?.Last ?? 0}, but entries {first} to {last} were requested.");
+            nameof(first),
+            $"Group {groupId} has entries {groupIndex?.FirstIndex ?? 1} to {groupIndex?.LastIndex ?? 0}, "
+                + $"but entries {first} to {lastIndex} were requested.");
     }
 }

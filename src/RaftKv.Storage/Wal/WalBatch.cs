@@ -69,7 +69,7 @@ public sealed class WalBatch
     }
 
     /// <summary>The encoded records followed by a zero header; checksums, chain and counters are still to be filled in.</summary>
-    internal Span<byte> EncodedWithTerminator => _buffer.AsSpan(0, EncodedBytes + RecordHeader.Bytes);
+    internal Span<byte> EncodedWithTerminator => _buffer.AsSpan(0, EncodedBytes + RecordHeader.SizeBytes);
 
     /// <summary>
     /// Compresses, in place, the entries of at least the threshold size that shrink by at least an eighth. Calling it again is cheap.
@@ -83,12 +83,13 @@ public sealed class WalBatch
         while (readOffset < EncodedBytes)
         {
             RecordHeader header = RecordHeader.Read(_buffer.AsSpan(readOffset));
-            bool isCandidate = header.Type is RecordType.Entry or RecordType.Repair && (header.Flags & RecordFlags.Compressed) == 0
+            bool shouldTryCompression = header.Type is RecordType.Entry or RecordType.Repair && (header.Flags & RecordFlags.Compressed) == 0
                 && header.PayloadLength >= thresholdBytes;
             int size = header.RecordSize;
-            isCandidate = isCandidate && !LooksRandom(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.PayloadLength));
-            int compressedLength = isCandidate
-                ? codec.Compress(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.PayloadLength), GetCompressionBuffer(header.PayloadLength))
+            shouldTryCompression = shouldTryCompression && !LooksRandom(_buffer.AsSpan(readOffset + RecordHeader.SizeBytes, header.PayloadLength));
+            int compressedLength = shouldTryCompression
+                ? codec.Compress(
+                    _buffer.AsSpan(readOffset + RecordHeader.SizeBytes, header.PayloadLength), GetCompressionBuffer(header.PayloadLength))
                 : 0;
             if (compressedLength > 0)
                 header = ReplaceWithCompressed(writeOffset, header, _compressionBuffer.AsSpan(0, compressedLength));
@@ -100,12 +101,12 @@ public sealed class WalBatch
 
         EncodedBytes = writeOffset;
         _largestPayloadBytes = 0;
-        _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
+        _buffer.AsSpan(EncodedBytes, RecordHeader.SizeBytes).Clear();
     }
 
     /// <summary>Adds a group's current bounds and state, for the start of a segment.</summary>
     internal void AddGroupStartRecord(WalGroupIndex group) =>
-        Add(RecordType.GroupStart, group.Group, group.First - 1, group.Last, 0, group.State, group.EntryCounter, group.StateCounter);
+        Add(RecordType.GroupStart, group.GroupId, group.FirstIndex - 1, group.LastIndex, 0, group.State, group.EntryCounter, group.StateCounter);
 
     internal void Add(
         RecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entryCounter = 0, uint stateCounter = 0)
@@ -115,19 +116,19 @@ public sealed class WalBatch
         int size = RecordHeader.SizeOf(payload.Length);
         Reserve(size);
         Span<byte> record = _buffer.AsSpan(EncodedBytes, size);
-        Span<byte> stored = record[RecordHeader.Bytes..];
-        payload.CopyTo(stored);
-        stored[payload.Length..].Clear();
+        Span<byte> storedPayload = record[RecordHeader.SizeBytes..];
+        payload.CopyTo(storedPayload);
+        storedPayload[payload.Length..].Clear();
         RecordHeader header = new()
         {
             Type = type,
-            Group = group,
+            GroupId = group,
             Index = index,
             Tag = tag,
             Kind = kind,
             PayloadLength = payload.Length,
-            RawLength = payload.Length,
-            PayloadChecksum = Crc32C.Compute(stored),
+            UncompressedLength = payload.Length,
+            PayloadChecksum = Crc32C.Compute(storedPayload),
             EntryCounter = entryCounter,
             StateCounter = stateCounter,
         };
@@ -136,7 +137,7 @@ public sealed class WalBatch
         Count++;
         IsDurable = false;
         _largestPayloadBytes = Math.Max(_largestPayloadBytes, payload.Length);
-        _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
+        _buffer.AsSpan(EncodedBytes, RecordHeader.SizeBytes).Clear();
     }
 
     /// <summary>Whether the byte values in a sample of the payload are about uniformly distributed, as in encrypted or compressed data.</summary>
@@ -149,17 +150,17 @@ public sealed class WalBatch
         const int expectedSumOfSquares = sampledBytes + (sampledBytes * sampledBytes / 256);
         if (payload.Length < sampledBytes)
             return false;
-        Span<ushort> counts = stackalloc ushort[256];
-        counts.Clear();
-        int step = payload.Length / sampleCount;
+        Span<ushort> byteCounts = stackalloc ushort[256];
+        byteCounts.Clear();
+        int sampleStride = payload.Length / sampleCount;
         for (int sample = 0; sample < sampleCount; sample++)
         {
-            foreach (byte value in payload.Slice(sample * step, bytesPerSample))
-                counts[value]++;
+            foreach (byte value in payload.Slice(sample * sampleStride, bytesPerSample))
+                byteCounts[value]++;
         }
 
         int sumOfSquares = 0;
-        foreach (ushort count in counts)
+        foreach (ushort count in byteCounts)
             sumOfSquares += count * count;
         return sumOfSquares < expectedSumOfSquares * 5 / 4;
     }
@@ -175,21 +176,21 @@ public sealed class WalBatch
     private RecordHeader ReplaceWithCompressed(int offset, RecordHeader header, ReadOnlySpan<byte> compressed)
     {
         header = header with { PayloadLength = compressed.Length, Flags = header.Flags | RecordFlags.Compressed };
-        Span<byte> stored = _buffer.AsSpan(offset + RecordHeader.Bytes, header.RecordSize - RecordHeader.Bytes);
-        compressed.CopyTo(stored);
-        stored[compressed.Length..].Clear();
-        header = header with { PayloadChecksum = Crc32C.Compute(stored) };
+        Span<byte> storedPayload = _buffer.AsSpan(offset + RecordHeader.SizeBytes, header.RecordSize - RecordHeader.SizeBytes);
+        compressed.CopyTo(storedPayload);
+        storedPayload[compressed.Length..].Clear();
+        header = header with { PayloadChecksum = Crc32C.Compute(storedPayload) };
         header.Write(_buffer.AsSpan(offset));
         return header;
     }
 
     private void Reserve(int size)
     {
-        long needed = (long)EncodedBytes + size + RecordHeader.Bytes;
-        if (needed <= _buffer.Length)
+        long neededBytes = (long)EncodedBytes + size + RecordHeader.SizeBytes;
+        if (neededBytes <= _buffer.Length)
             return;
-        if (needed > Array.MaxLength)
-            throw new ArgumentException($"A batch of {needed} bytes is too large.");
-        Array.Resize(ref _buffer, (int)Math.Min(Array.MaxLength, Math.Max(needed, 2L * _buffer.Length)));
+        if (neededBytes > Array.MaxLength)
+            throw new ArgumentException($"A batch of {neededBytes} bytes is too large.");
+        Array.Resize(ref _buffer, (int)Math.Min(Array.MaxLength, Math.Max(neededBytes, 2L * _buffer.Length)));
     }
 }

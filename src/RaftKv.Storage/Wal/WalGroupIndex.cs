@@ -11,16 +11,16 @@ internal readonly record struct EntryLocation(Segment Segment, long Offset, int 
 /// What the log keeps in memory of one group: eight bytes for each entry, its runs of equal tags and its state blob.
 /// Guarded by the log's lock.
 /// </summary>
-internal sealed class WalGroupIndex(long group)
+internal sealed class WalGroupIndex(long groupId)
 {
     private readonly List<Extent> _extents = [];
     private readonly List<(long FirstIndex, long Tag)> _tagRuns = [];
 
-    public long Group => group;
+    public long GroupId => groupId;
 
-    public long First { get; private set; } = 1;
+    public long FirstIndex { get; private set; } = 1;
 
-    public long Last { get; private set; }
+    public long LastIndex { get; private set; }
 
     public byte[] State { get; set; } = [];
 
@@ -39,14 +39,14 @@ internal sealed class WalGroupIndex(long group)
     {
         get
         {
-            long oldest = long.MaxValue;
+            long oldestSequence = long.MaxValue;
             foreach (Extent extent in _extents)
-                oldest = Math.Min(oldest, extent.OldestNeededSegment);
-            return oldest;
+                oldestSequence = Math.Min(oldestSequence, extent.OldestNeededSegment);
+            return oldestSequence;
         }
     }
 
-    public bool IsEmpty => Last < First;
+    public bool IsEmpty => LastIndex < FirstIndex;
 
     /// <summary>The size of the entries' records.</summary>
     public long StoredBytes => _extents.Sum(static extent => extent.Bytes);
@@ -54,7 +54,7 @@ internal sealed class WalGroupIndex(long group)
     /// <summary>Returns the entries' locations, for use outside the log's lock.</summary>
     public WalGroupIndex CopyLocations()
     {
-        WalGroupIndex copy = new(group) { First = First, Last = Last };
+        WalGroupIndex copy = new(groupId) { FirstIndex = FirstIndex, LastIndex = LastIndex };
         copy._extents.AddRange(_extents.Select(static extent => extent.Slice(extent.FirstIndex, extent.LastIndex)));
         return copy;
     }
@@ -62,20 +62,20 @@ internal sealed class WalGroupIndex(long group)
     /// <summary>Switches to durable copies of all entries. Entries that were released while they were copied stay released.</summary>
     public void AdoptLocationsFrom(WalGroupIndex copy)
     {
-        EntryCounter += (uint)(copy.Last - copy.First + 1);
-        copy.ReleaseThrough(First - 1);
-        Invariant.Check(copy.First == First && copy.Last == Last);
+        EntryCounter += (uint)(copy.LastIndex - copy.FirstIndex + 1);
+        copy.ReleaseThrough(FirstIndex - 1);
+        Invariant.Check(copy.FirstIndex == FirstIndex && copy.LastIndex == LastIndex);
         _extents.Clear();
         _extents.AddRange(copy._extents);
     }
 
-    /// <summary>Forgets all entries; the next one has the index after <paramref name="last"/>.</summary>
-    public void Reset(long last)
+    /// <summary>Forgets all entries; the next one has the index after <paramref name="lastIndex"/>.</summary>
+    public void Reset(long lastIndex)
     {
         _extents.Clear();
         _tagRuns.Clear();
-        First = last + 1;
-        Last = last;
+        FirstIndex = lastIndex + 1;
+        LastIndex = lastIndex;
     }
 
     public void Add(Segment segment, long index, long tag, long offset, int length) =>
@@ -91,23 +91,23 @@ internal sealed class WalGroupIndex(long group)
 
     private void Add(Segment segment, long index, long tag, long offset, int length, long oldestNeededSegment)
     {
-        if (IsEmpty && index > Last)
+        if (IsEmpty && index > LastIndex)
             Reset(index - 1);
-        Invariant.Check(index >= First && index <= Last + 1);
-        if (index <= Last)
+        Invariant.Check(index >= FirstIndex && index <= LastIndex + 1);
+        if (index <= LastIndex)
             TruncateFrom(index);
         if (_extents.Count == 0 || _extents[^1].Segment != segment || _extents[^1].OldestNeededSegment != oldestNeededSegment)
             _extents.Add(new Extent(segment, index, oldestNeededSegment));
         _extents[^1].Append(offset, length);
         if (_tagRuns.Count == 0 || _tagRuns[^1].Tag != tag)
             _tagRuns.Add((index, tag));
-        Last = index;
+        LastIndex = index;
     }
 
     /// <summary>Moves one entry to a new location, and keeps all other entries. It does nothing if the entry no longer exists.</summary>
     public void Replace(Segment segment, long index, long tag, long offset, int length)
     {
-        if (index < First || index > Last)
+        if (index < FirstIndex || index > LastIndex)
             return;
         int position = _extents.FindIndex(extent => extent.LastIndex >= index);
         Extent original = _extents[position];
@@ -122,20 +122,20 @@ internal sealed class WalGroupIndex(long group)
 
     public void ReleaseThrough(long index)
     {
-        if (index < First)
+        if (index < FirstIndex)
             return;
-        if (index >= Last)
+        if (index >= LastIndex)
         {
             Reset(index);
             return;
         }
 
-        First = index + 1;
-        while (_extents[0].LastIndex < First)
+        FirstIndex = index + 1;
+        while (_extents[0].LastIndex < FirstIndex)
             _extents.RemoveAt(0);
-        _extents[0].DropBefore(First);
+        _extents[0].DropBefore(FirstIndex);
         int firstKeptRun = _tagRuns.Count - 1;
-        while (_tagRuns[firstKeptRun].FirstIndex > First)
+        while (_tagRuns[firstKeptRun].FirstIndex > FirstIndex)
             firstKeptRun--;
         _tagRuns.RemoveRange(0, firstKeptRun);
     }
@@ -176,7 +176,7 @@ internal sealed class WalGroupIndex(long group)
     {
         (long FirstIndex, long Tag)[] runs = [.. _tagRuns];
         if (runs.Length > 0)
-            runs[0].FirstIndex = First;
+            runs[0].FirstIndex = FirstIndex;
         return runs;
     }
 
@@ -186,10 +186,10 @@ internal sealed class WalGroupIndex(long group)
         long oldTag = _tagRuns[position].Tag;
         if (oldTag == tag)
             return;
-        bool endsRun = index == Last || (position + 1 < _tagRuns.Count && _tagRuns[position + 1].FirstIndex == index + 1);
+        bool endsRun = index == LastIndex || (position + 1 < _tagRuns.Count && _tagRuns[position + 1].FirstIndex == index + 1);
         if (!endsRun)
             _tagRuns.Insert(position + 1, (index + 1, oldTag));
-        if (Math.Max(_tagRuns[position].FirstIndex, First) == index)
+        if (Math.Max(_tagRuns[position].FirstIndex, FirstIndex) == index)
             _tagRuns[position] = (index, tag);
         else
             _tagRuns.Insert(++position, (index, tag));
@@ -207,7 +207,7 @@ internal sealed class WalGroupIndex(long group)
             _extents[^1].TruncateFrom(index);
         while (_tagRuns.Count > 0 && _tagRuns[^1].FirstIndex >= index)
             _tagRuns.RemoveAt(_tagRuns.Count - 1);
-        Last = index - 1;
+        LastIndex = index - 1;
     }
 
     /// <summary>Consecutive entries in one segment.</summary>
@@ -218,34 +218,34 @@ internal sealed class WalGroupIndex(long group)
         private const int SlotsPerBlock = 1 << BlockShift;
 
         private readonly List<(uint Offset, int Length)[]> _blocks = [new (uint, int)[4]];
-        private int _start;
-        private int _end;
+        private int _startSlot;
+        private int _endSlot;
 
         public Segment Segment => segment;
 
         /// <summary>The oldest segment that recovery needs in order to find these entries.</summary>
         public long OldestNeededSegment => oldestNeededSegment;
 
-        public long FirstIndex => firstIndex + _start;
+        public long FirstIndex => firstIndex + _startSlot;
 
-        public long LastIndex => firstIndex + _end - 1;
+        public long LastIndex => firstIndex + _endSlot - 1;
 
         public long Bytes { get; private set; }
 
         public void Append(long offset, int length)
         {
-            int block = _end >> BlockShift;
-            if (block == _blocks.Count)
+            int blockIndex = _endSlot >> BlockShift;
+            if (blockIndex == _blocks.Count)
                 _blocks.Add(new (uint, int)[SlotsPerBlock]);
-            int slot = _end & (SlotsPerBlock - 1);
-            (uint Offset, int Length)[] slots = _blocks[block];
+            int slot = _endSlot & (SlotsPerBlock - 1);
+            (uint Offset, int Length)[] slots = _blocks[blockIndex];
             if (slot == slots.Length)
             {
                 Array.Resize(ref slots, slots.Length * 2);
-                _blocks[block] = slots;
+                _blocks[blockIndex] = slots;
             }
             slots[slot] = ((uint)(offset / RecordHeader.AlignmentBytes), length);
-            _end++;
+            _endSlot++;
             Bytes += SizeOf(length);
         }
 
@@ -271,17 +271,17 @@ internal sealed class WalGroupIndex(long group)
 
         public void DropBefore(long index)
         {
-            int firstBlock = _start >> BlockShift;
+            int firstBlock = _startSlot >> BlockShift;
             SubtractEntryBytes(FirstIndex, index - 1);
-            _start = Math.Max(_start, (int)(index - firstIndex));
-            for (int block = firstBlock; block < _start >> BlockShift; block++)
-                _blocks[block] = [];
+            _startSlot = Math.Max(_startSlot, (int)(index - firstIndex));
+            for (int blockIndex = firstBlock; blockIndex < _startSlot >> BlockShift; blockIndex++)
+                _blocks[blockIndex] = [];
         }
 
         public void TruncateFrom(long index)
         {
             SubtractEntryBytes(index, LastIndex);
-            _end = Math.Min(_end, (int)(index - firstIndex));
+            _endSlot = Math.Min(_endSlot, (int)(index - firstIndex));
         }
 
         private static int SizeOf(int length) => RecordHeader.SizeOf(Math.Max(length, 0));

@@ -14,7 +14,7 @@ public static class WalInspector
     {
         ArgumentNullException.ThrowIfNull(directory);
         using LogRecoveryReader reader = new(directory, readsAhead: false);
-        if (reader.IsNew)
+        if (reader.IsNewLog)
             return new WalVerification([], [], null, []);
         reader.Read(progress);
         List<WalSegmentInfo> segments = [];
@@ -27,7 +27,7 @@ public static class WalInspector
         }
 
         WalGroupInfo[] groups =
-            [.. reader.Groups.Values.Select(group => new WalGroupInfo(group.Group, group.First, group.Last, group.State.Length))];
+            [.. reader.Groups.Values.Select(group => new WalGroupInfo(group.GroupId, group.FirstIndex, group.LastIndex, group.State.Length))];
         return new WalVerification(segments, groups, reader.TornTail, reader.Damage);
     }
 
@@ -41,7 +41,7 @@ public static class WalInspector
         if (!SegmentHeader.TryParseFileName(file, out long sequence))
             throw new ArgumentException($"'{file}' is not the name of a segment.", nameof(file));
         CandidateSegmentFile candidate = CandidateSegmentFile.Open(directory, file, sequence);
-        using IStorageFile opened = candidate.File;
+        using IStorageFile segmentFile = candidate.File;
         if (candidate.Damage is { } damage)
             throw new StorageCorruptException(damage.File, damage.Offset, damage.What);
         return [.. candidate.ReadRecords().Records.Select(Describe)];
@@ -51,6 +51,7 @@ public static class WalInspector
     {
         RecordHeader header = record.Header;
         return new WalRecordInfo(
-            record.Offset, header.Type.ToString(), header.Group, header.Index, header.Tag, header.Kind, header.PayloadLength, header.RawLength);
+            record.Offset, header.Type.ToString(), header.GroupId, header.Index, header.Tag, header.Kind, header.PayloadLength,
+            header.UncompressedLength);
     }
 }

@@ -25,9 +25,9 @@ public sealed class WalOptions
     /// <summary>
     /// Whether the append itself prepares the next segment, after it is durable. Tests use this to reach every step deterministically.
     /// </summary>
-    internal bool PreparesInline { get; init; }
+    internal bool PreparesSegmentsInline { get; init; }
 
-    internal bool StartsThreads => PreparesAhead && !PreparesInline;
+    internal bool StartsThreads => PreparesAhead && !PreparesSegmentsInline;
 
     /// <summary>The maximum size of the waiting batches that are combined into one write.</summary>
     /// <value>Bytes; default 8 MiB; a single batch may be larger.</value>

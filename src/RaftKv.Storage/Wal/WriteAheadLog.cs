@@ -21,13 +21,13 @@ public sealed class WriteAheadLog : IDisposable
     private WriteAheadLog(ILogBackend backend) => _backend = backend;
 
     /// <summary>The torn writes and the damage that were found when the log was opened.</summary>
-    public WalRecoveryReport Recovery => _backend.Recovery;
+    public WalRecoveryReport Recovery => _backend.RecoveryReport;
 
     /// <summary>A number that is generated when the log is created. A log that is deleted and created again has a different identity.</summary>
-    public long Identity => _backend.Identity;
+    public long Identity => _backend.LogIdentity;
 
     /// <summary>The groups that have ever had a state or entries, in ascending order.</summary>
-    public IReadOnlyList<long> Groups => _backend.Groups;
+    public IReadOnlyList<long> Groups => _backend.GroupIds;
 
     /// <summary>
     /// Whether the disk has space for the next segment. When it becomes false, half of the current segment is still free. Append less from then on,
@@ -128,13 +128,13 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>The tag an entry was added with, from memory.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The group has no such entry.</exception>
-    public long Tag(long group, long index) => _backend.Tag(group, index);
+    public long Tag(long group, long index) => _backend.TagAt(group, index);
 
     /// <summary>The runs of equal tags of a group's entries, from memory, in order.</summary>
     public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long group) => _backend.TagRuns(group);
 
     /// <summary>The state blob last set for a group; empty when none was.</summary>
-    public ReadOnlyMemory<byte> State(long group) => _backend.State(group);
+    public ReadOnlyMemory<byte> State(long group) => _backend.GetState(group);
 
     /// <summary>Reads consecutive entries, up to a size limit. It reads at least one entry.</summary>
     /// <param name="group">The group.</param>
@@ -182,7 +182,7 @@ public sealed class WriteAheadLog : IDisposable
     public IReadOnlyList<string> CopyDamaged() => _backend.CopyDamagedSegments();
 
     /// <summary>Durably deletes the damaged segments that were copied or set aside, and returns their paths.</summary>
-    internal IReadOnlyList<string> DeleteDamaged() => _backend.DeleteDamagedSegments();
+    internal IReadOnlyList<string> DeleteDamagedSegments() => _backend.DeleteDamagedSegments();
 
     /// <summary>Whether <see cref="TryFinishErasure"/> removes any bytes. A custom store must be an <see cref="IErasableLogStore"/>.</summary>
     internal bool CanErase => _backend.CanErase;

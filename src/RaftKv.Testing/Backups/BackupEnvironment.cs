@@ -10,16 +10,16 @@ internal sealed class BackupEnvironment
 {
     public const int FullBackupsKept = 2;
 
-    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan BackupInterval = TimeSpan.FromMilliseconds(250);
     public static readonly TimeSpan FullBackupInterval = TimeSpan.FromSeconds(3);
 
-    private readonly DateTimeOffset _start;
+    private readonly DateTimeOffset _startTime;
     private readonly SplittableRandom _random;
 
     public BackupEnvironment(SimulatedCluster cluster, SimulatedBackupTarget target, ExpectedStateLedger ledger, DateTimeOffset start)
     {
-        (Cluster, Target, Ledger, _start, _random) = (cluster, target, ledger, start, cluster.Random.Fork("backups"));
-        cluster.Checks.OnCommitted = ledger.Add;
+        (Cluster, Target, Ledger, _startTime, _random) = (cluster, target, ledger, start, cluster.Random.Fork("backups"));
+        cluster.InvariantChecker.OnCommitted = ledger.Add;
     }
 
     public SimulatedCluster Cluster { get; }
@@ -29,7 +29,7 @@ internal sealed class BackupEnvironment
     public ExpectedStateLedger Ledger { get; }
 
     /// <summary>The true time of day.</summary>
-    public DateTimeOffset Now => _start.AddMicroseconds(Cluster.NowMicros);
+    public DateTimeOffset Now => _startTime.AddMicroseconds(Cluster.NowMicros);
 
     /// <summary>The error of each member's wall clock.</summary>
     public SortedDictionary<NodeId, TimeSpan> ClockOffsets { get; } = [];
@@ -42,7 +42,7 @@ internal sealed class BackupEnvironment
     public BackupOptions CreateOptions(SimulatedNode node) => new()
     {
         Target = new SimulatedBackupConnection(this, node, _random),
-        Interval = Interval,
+        Interval = BackupInterval,
         FullInterval = FullBackupInterval,
         Keep = FullBackupsKept,
         Timeout = TimeSpan.FromSeconds(1),

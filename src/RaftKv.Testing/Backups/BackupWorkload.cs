@@ -29,7 +29,7 @@ internal sealed class BackupWorkload
     private readonly Workload _workload;
     private readonly SplittableRandom _random;
     private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _counters = [];
-    private int _activeFaults;
+    private int _activeFaultCount;
     private bool _areObjectsIntact = true;
 
     public BackupWorkload(Workload workload, bool canSeek, string? keyMode, int sessionsMax)
@@ -49,14 +49,14 @@ internal sealed class BackupWorkload
     public static Scenario AddBackupSteps(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("backups");
-        if (!random.Chance(scenario.Build == SimulatedBuilds.Last ? 0.7 : 0.1))
+        if (!random.Chance(scenario.Build == SimulatedBuilds.LastBuild ? 0.7 : 0.1))
             return scenario;
-        SplittableRandom encryption = new SplittableRandom(scenario.Seed).Fork("encryption");
-        string keyMode = encryption.Chance(0.6) ? $" {SimulatedBackupKeys.Modes[encryption.Next(SimulatedBackupKeys.Modes.Count)]}" : "";
+        SplittableRandom encryptionRandom = new SplittableRandom(scenario.Seed).Fork("encryption");
+        string keyMode = encryptionRandom.Chance(0.6) ? $" {SimulatedBackupKeys.Modes[encryptionRandom.Next(SimulatedBackupKeys.Modes.Count)]}" : "";
         List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}{keyMode}"), .. scenario.Steps];
-        void Add(double perSecond, Func<FormattableString> nextAction)
+        void AddRandomSteps(double perSecond, Func<FormattableString> nextAction)
         {
-            for (int remaining = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); remaining > 0; remaining--)
+            for (int stepsLeft = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); stepsLeft > 0; stepsLeft--)
             {
                 string client = FormattableString.Invariant($"b{steps.Count} {1 + random.Next(scenario.Members)}");
                 steps.Add(new(1 + random.Next(scenario.RunMicros - 1), $"do {client} {FormattableString.Invariant(nextAction())}"));
@@ -64,13 +64,13 @@ internal sealed class BackupWorkload
         }
         double RandomRate(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
 
-        Add(2 + (8 * random.NextDouble()), () => $"backup {BackupWorkloadActions.PickRandom(random)}");
-        Add(RandomRate(1), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
-        Add(RandomRate(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
-        Add(RandomRate(2), () => $"compact {0}");
-        Add(RandomRate(0.1), () => $"backup {"drill"}");
-        Add(0.1, () => $"backup {"check"}");
-        Add(RandomRate(0.05), () => $"backup {"archive"}");
+        AddRandomSteps(2 + (8 * random.NextDouble()), () => $"backup {BackupWorkloadActions.PickRandom(random)}");
+        AddRandomSteps(RandomRate(1), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
+        AddRandomSteps(RandomRate(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
+        AddRandomSteps(RandomRate(2), () => $"compact {0}");
+        AddRandomSteps(RandomRate(0.1), () => $"backup {"drill"}");
+        AddRandomSteps(0.1, () => $"backup {"check"}");
+        AddRandomSteps(RandomRate(0.05), () => $"backup {"archive"}");
         return scenario.With([.. steps.OrderBy(static step => step.AtMicros)]);
     }
 
@@ -87,11 +87,11 @@ internal sealed class BackupWorkload
                 ScheduleFaultEnd(millis, () => Environment.ClockOffsets.Remove(node.Id));
                 break;
             case ["archive"]:
-                foreach (SimulatedBackupFile full in Environment.Target.Files.Values.Where(static file => file.Name is { IsFull: true }))
-                    Environment.Target.Archive(full);
+                foreach (SimulatedBackupFile fullBackup in Environment.Target.Files.Values.Where(static file => file.Name is { IsFull: true }))
+                    Environment.Target.Archive(fullBackup);
                 break;
             case ["check"]:
-                new RestoreChecker(Environment, random).CheckAll(samples: 1);
+                new RestoreChecker(Environment, random).CheckAll(sampleCount: 1);
                 break;
             case ["check", var samples]:
                 new RestoreChecker(Environment, random).CheckAll(int.Parse(samples, CultureInfo.InvariantCulture));
@@ -109,27 +109,27 @@ internal sealed class BackupWorkload
     /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
     public void UpdateObjectIntegrity() => _areObjectsIntact &= Environment.Cluster.Nodes.All(Environment.IsTrusted);
 
-    public void Close(NodeId member)
+    public void CloseCounter(NodeId member)
     {
         if (_counters.Remove(member, out ReplicatedObject<CommandCounter>? counter))
             counter.Dispose();
     }
 
     /// <summary>Whether everything is saved. That must happen some time after the last fault, if the cluster's format supports backups.</summary>
-    public bool IsFullySaved()
+    public bool IsFullyBackedUp()
     {
         if (Environment.Target.HasCorruptState || Environment.Cluster.Leader is not { IsWorking: true } leader
             || leader.Driver!.Status.Configuration.Identity == 0)
-            return _activeFaults == 0;
+            return _activeFaultCount == 0;
         try
         {
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
             BackupState state = BackupState.Read(view);
             Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
-            return _activeFaults == 0 && state is { LastFullBackup: { } full, Failure: null, HasMixedKeys: false }
+            return _activeFaultCount == 0 && state is { LastFullBackup: { } fullBackup, Failure: null, HasMixedKeys: false }
                 && state.LastGoodRevision == view.Revision
                 && state.ErasedRevision >= Machine.ErasureRecord.Read(view).Revision
-                && Environment.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
+                && Environment.Target.Files.GetValueOrDefault(fullBackup)?.IsArchived != true;
         }
         catch (StorageException)
         {
@@ -143,31 +143,34 @@ internal sealed class BackupWorkload
     {
         if (!_workload.HasEverDiverged && Environment.Ledger.RevisionErasedBeforeBackup is { } revision)
             throw new SimulationException($"Restore: an erasure compacted revision {revision} before it was backed up.");
-        new RestoreChecker(Environment, _random).CheckAll(samples: 4);
+        new RestoreChecker(Environment, _random).CheckAll(sampleCount: 4);
         using DisasterRecoveryScenario scenario = new(Environment, _random, _areObjectsIntact);
         scenario.Run();
     }
 
-    private void ScheduleFaultEnd(string millis, Action end)
+    private void ScheduleFaultEnd(string millis, Action endFault)
     {
-        _activeFaults++;
+        _activeFaultCount++;
         Environment.Cluster.Events.ScheduleAfter(1000 * long.Parse(millis, CultureInfo.InvariantCulture), () =>
         {
-            _activeFaults--;
-            end();
+            _activeFaultCount--;
+            endFault();
         });
     }
 
     private async Task WriteAsync(string action, SimulatedNode node, KeyValueStore store, SplittableRandom random)
     {
-        ResponseTrustTracker trust = _workload.CreateTrustTracker(node);
-        ReplicatedObject<CommandCounter> Open() =>
-            _counters.TryGetValue(node.Id, out ReplicatedObject<CommandCounter>? open) ? open : _counters[node.Id] = CommandCounter.Open(store);
+        ResponseTrustTracker trustTracker = _workload.CreateTrustTracker(node);
+        ReplicatedObject<CommandCounter> GetOrOpenCounter() =>
+            _counters.TryGetValue(node.Id, out ReplicatedObject<CommandCounter>? openCounter)
+                ? openCounter
+                : _counters[node.Id] = CommandCounter.Open(store);
         try
         {
-            await BackupWorkloadActions.RunAsync(action, store, Open, random).InPlace();
+            await BackupWorkloadActions.RunAsync(action, store, GetOrOpenCounter, random).InPlace();
         }
-        catch (Exception error) when (error is RaftKvException or ObjectDisposedException || (!trust.IsTrusted && error is not FormatException))
+        catch (Exception error) when (error is RaftKvException or ObjectDisposedException
+            || (!trustTracker.IsTrusted && error is not FormatException))
         {
             // Failures are expected, because members stop and restart.
         }

@@ -19,14 +19,14 @@ internal static class BackupWorkloadActions
 
     public static async Task RunAsync(string action, KeyValueStore store, Func<ReplicatedObject<CommandCounter>> getCounter, SplittableRandom random)
     {
-        string number = FormattableString.Invariant($"{random.Next(1000)}");
+        string randomNumberText = FormattableString.Invariant($"{random.Next(1000)}");
         switch (action)
         {
             case "user" or "record":
                 RecordChange change = new()
                 {
-                    Name = action == "user" ? "etcd/auth" : $"record/{number[^1]}",
-                    Value = Encoding.ASCII.GetBytes(number),
+                    Name = action == "user" ? "etcd/auth" : $"record/{randomNumberText[^1]}",
+                    Value = Encoding.ASCII.GetBytes(randomNumberText),
                     IsDeletion = random.Chance(0.2),
                 };
                 await store.Records.ChangeAsync([change]).InPlace();
@@ -36,16 +36,17 @@ internal static class BackupWorkloadActions
                 if (random.Chance(0.5))
                     await store.DropOldValuesAsync(Encoding.ASCII.GetBytes(CacheKeyPrefix), Encoding.ASCII.GetBytes(CacheValuePrefix)).InPlace();
                 await store.PutAsync(
-                    CacheKeyPrefix + "entry", random.Next(4) switch { 0 => "", 1 => number, _ => CacheValuePrefix + number }).InPlace();
+                    CacheKeyPrefix + "entry",
+                    random.Next(4) switch { 0 => "", 1 => randomNumberText, _ => CacheValuePrefix + randomNumberText }).InPlace();
                 break;
             case "grant":
                 long lease = (await store.Leases.GrantAsync(TimeSpan.FromMilliseconds(1000 + random.Next(1000))).InPlace()).Id;
-                await store.PutAsync("~leased/" + number, "", new PutOptions { Lease = lease }).InPlace();
+                await store.PutAsync("~leased/" + randomNumberText, "", new PutOptions { Lease = lease }).InPlace();
                 if (random.Chance(0.5))
                     await store.Leases.RevokeAsync(lease).InPlace();
                 break;
             case "command":
-                await getCounter().ExecuteAsync(CommandCounter.Increment).InPlace();
+                await getCounter().ExecuteAsync(CommandCounter.IncrementCommand).InPlace();
                 break;
             case "snapshot":
                 await getCounter().SnapshotAsync().InPlace();

@@ -8,7 +8,7 @@ internal sealed class CommandCounter
     private long _count;
 
     /// <summary>The only command. It returns the new count.</summary>
-    public static ICommand<CommandCounter, long> Increment { get; } = new Codec();
+    public static ICommand<CommandCounter, long> IncrementCommand { get; } = new Codec();
 
     public static ReplicatedObject<CommandCounter> Open(KeyValueStore store) => store.OpenObject("tally", new Codec());
 

@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Backups;
 /// cannot include, such as a rollback of its only directory to an older copy. Restore drills, wrong clocks, compactions and damage to the target are
 /// mixed in.
 /// </summary>
-internal sealed class DisasterRecoveryScenario(BackupEnvironment original, SplittableRandom random, bool areObjectsIntact) : IDisposable
+internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnvironment, SplittableRandom random, bool areObjectsIntact) : IDisposable
 {
     private const int StepCount = 5;
     private const int BackupsUntilRepairMax = 4;
@@ -17,12 +17,13 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment original, Split
 
     private static readonly string ClusterId = new KeyValueStoreOptions().ClusterId;
 
-    private RestoredCluster? _restored;
-    private bool _hasOtherHistory = original.Target.AllWrittenFiles.Exists(file => file.Ledger != original.Ledger || file.Name is null);
+    private RestoredCluster? _currentCluster;
+    private bool _hasOtherHistory = originalEnvironment.Target.AllWrittenFiles.Exists(
+        file => file.Ledger != originalEnvironment.Ledger || file.Name is null);
 
-    private RestoredCluster Restored => _restored!;
+    private RestoredCluster CurrentCluster => _currentCluster!;
 
-    private RestoreChecker Checker => new(_restored?.Environment ?? original, random);
+    private RestoreChecker Checker => new(_currentCluster?.Environment ?? originalEnvironment, random);
 
     /// <summary>Restores a cluster's backups under another name, and lets the copy write and save to the same target.</summary>
     public static void RunRestoreDrill(BackupEnvironment production, SplittableRandom random)
@@ -33,37 +34,37 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment original, Split
         if (checker.BuildReport().Ranges.LastOrDefault(range => range.History == ownOptions.History) is not { } range)
             return;
         RestorePoint point = checker.FindRestorePoint(ownOptions with { Revision = range.LastRevision });
-        using (RestoredCluster drill = RestoredCluster.FromRestorePoint("drill", point, production, random))
+        using (RestoredCluster drillCluster = RestoredCluster.FromRestorePoint("drill", point, production, random))
         {
-            drill.RunUntilComplete(drill.Store.PutAsync("drill", "").AsTask());
-            drill.WaitForBackup();
+            drillCluster.RunUntilComplete(drillCluster.Store.PutAsync("drill", "").AsTask());
+            drillCluster.WaitForBackup();
         }
-        checker.CheckNewest(mayBeAmbiguous: true);
+        checker.CheckLatestRestore(mayBeAmbiguous: true);
     }
 
     public void Run()
     {
-        if (original.Target.HasCorruptState || Checker.OwnHistoryOptions is not { } ownOptions)
+        if (originalEnvironment.Target.HasCorruptState || Checker.OwnHistoryOptions is not { } ownOptions)
             return;
         Restore(ownOptions);
         for (int step = 0; step < StepCount; step++)
         {
             RunStep(random.Next(7));
-            Restored.WaitForBackup();
-            Checker.CheckNewest(_hasOtherHistory);
+            CurrentCluster.WaitForBackup();
+            Checker.CheckLatestRestore(_hasOtherHistory);
         }
         if (random.Chance(0.1))
             LockOneFile();
-        Checker.CheckAll(samples: 2);
+        Checker.CheckAll(sampleCount: 2);
         Checker.CheckRetentionWindow(fraction: 0.5);
-        if (!Restored.HasGeneratedId && Restored.Store.HistoryMonitor.Policy.ReadLimit() == 0)
+        if (!CurrentCluster.HasGeneratedId && CurrentCluster.Store.HistoryMonitor.Policy.ReadLimitBytes() == 0)
         {
             throw new SimulationException(
                 "Restore: the restored cluster has no history size limit, although a cluster that uses Peers must have one.");
         }
     }
 
-    public void Dispose() => _restored?.Dispose();
+    public void Dispose() => _currentCluster?.Dispose();
 
     private void Restore(RestoreOptions options)
     {
@@ -73,80 +74,85 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment original, Split
             LoseClusterBeforeFirstFullBackup(point);
         if (random.Chance(0.7) || point.Revision == 1)
         {
-            _restored = RestoredCluster.FromRestorePoint(ClusterId, point, original, random);
+            _currentCluster = RestoredCluster.FromRestorePoint(ClusterId, point, originalEnvironment, random);
         }
         else
         {
-            _restored = new RestoredCluster(ClusterId, new Dictionary<string, byte[]>(), new ExpectedStateLedger(null), original, random)
+            _currentCluster = new RestoredCluster(
+                ClusterId, new Dictionary<string, byte[]>(), new ExpectedStateLedger(null), originalEnvironment, random)
             {
                 HasGeneratedId = true,
             };
-            Restored.RestoreAtBootstrap(options, random);
+            CurrentCluster.RestoreAtBootstrap(options, random);
         }
-        checker.Compare(point, Restored.Machine.Store);
+        checker.CompareWithLedger(point, CurrentCluster.Machine.Store);
         if (areObjectsIntact)
-            Restored.RunUntilComplete(Restored.CommandCounter.ExecuteAsync(CommandCounter.Increment).AsTask());
-        Restored.WaitForBackup();
+            CurrentCluster.RunUntilComplete(CurrentCluster.CommandCounter.ExecuteAsync(CommandCounter.IncrementCommand).AsTask());
+        CurrentCluster.WaitForBackup();
     }
 
     // Loses a restored cluster after it has saved changes, but before its first full backup. A restore must then still choose the original history.
     private void LoseClusterBeforeFirstFullBackup(RestorePoint point)
     {
-        original.Target.Fault = "interrupts";
-        using (RestoredCluster shortLived = RestoredCluster.FromRestorePoint(ClusterId, point, original, random))
+        originalEnvironment.Target.Fault = "interrupts";
+        using (RestoredCluster shortLivedCluster = RestoredCluster.FromRestorePoint(ClusterId, point, originalEnvironment, random))
         {
-            KeyValueStore store = shortLived.Store;
-            shortLived.Environment.Cluster.RunUntil(() => store.BackupStatus!.Failure is not null);
+            KeyValueStore store = shortLivedCluster.Store;
+            shortLivedCluster.Environment.Cluster.RunUntil(() => store.BackupStatus!.Failure is not null);
         }
-        original.Target.Fault = null;
-        BackupFileName found = Checker.FindRestorePoint(new RestoreOptions { Target = original.Target }).File;
-        if (found != point.File)
+        originalEnvironment.Target.Fault = null;
+        BackupFileName restorePointFile = Checker.FindRestorePoint(new RestoreOptions { Target = originalEnvironment.Target }).LastChangeFile;
+        if (restorePointFile != point.LastChangeFile)
         {
             throw new SimulationException(
-                $"Restore: backup file {found} was chosen, although its backup history is incomplete. The correct file is {point.File}.");
+                $"Restore: backup file {restorePointFile} was chosen, although its backup history is incomplete. "
+                    + $"The correct file is {point.LastChangeFile}.");
         }
     }
 
     // The target refuses to delete one file. All older files must still be deleted, and only the deletion may be reported as failing.
     private void LockOneFile()
     {
-        BackupFileName newest = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).File;
-        SimulatedBackupFile locked = original.Target.Files[newest];
-        SimulatedBackupFile[] others = [.. original.Target.Files.Values.Where(file => file != locked && file.Name?.History == newest.History)];
-        locked.IsLocked = true;
-        for (int saves = 0; Restored.Store.BackupStatus!.PruningFailure is null || others.Any(original.Target.Files.ContainsValue); saves++)
+        BackupFileName newestFileName = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).LastChangeFile;
+        SimulatedBackupFile lockedFile = originalEnvironment.Target.Files[newestFileName];
+        SimulatedBackupFile[] otherFiles =
+            [.. originalEnvironment.Target.Files.Values.Where(file => file != lockedFile && file.Name?.HistoryId == newestFileName.HistoryId)];
+        lockedFile.IsLocked = true;
+        for (int backupCount = 0; CurrentCluster.Store.BackupStatus!.PruningFailure is null
+            || otherFiles.Any(originalEnvironment.Target.Files.ContainsValue); backupCount++)
         {
-            if (saves == BackupsUntilPruningMax)
+            if (backupCount == BackupsUntilPruningMax)
             {
-                throw new SimulationException($"Restore: backup file {newest} cannot be deleted, and pruning either did not report that failure or "
+                throw new SimulationException(
+                    $"Restore: backup file {newestFileName} cannot be deleted, and pruning either did not report that failure or "
                     + "did not delete the other outdated files.");
             }
-            Put();
-            Restored.WaitForBackup();
+            PutRandomValue();
+            CurrentCluster.WaitForBackup();
         }
     }
 
     private void RunStep(int step)
     {
-        Write();
+        RunRandomWrites();
         switch (step)
         {
             case 0:
                 RollBackDirectory();
                 break;
             case 1:
-                Restored.Environment.ClockOffsets[Restored.Node.Id] =
+                CurrentCluster.Environment.ClockOffsets[CurrentCluster.Node.Id] =
                     TimeSpan.FromHours(random.Chance(0.5) ? 2 : 60 * 24) * (random.Chance(0.7) ? 1 : -1);
-                Restored.WaitForBackup();
-                Restored.Environment.ClockOffsets.Clear();
-                Write();
+                CurrentCluster.WaitForBackup();
+                CurrentCluster.Environment.ClockOffsets.Clear();
+                RunRandomWrites();
                 break;
             case 2:
-                Restored.RunUntilComplete(Restored.Store.CompactAsync(Put()).AsTask());
+                CurrentCluster.RunUntilComplete(CurrentCluster.Store.CompactAsync(PutRandomValue()).AsTask());
                 break;
             case 3:
-                Restored.WaitForBackup();
-                RunRestoreDrill(Restored.Environment, random);
+                CurrentCluster.WaitForBackup();
+                RunRestoreDrill(CurrentCluster.Environment, random);
                 _hasOtherHistory = true;
                 break;
             case 4:
@@ -156,59 +162,63 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment original, Split
                 StopCleanly();
                 break;
             default:
-                Restored.Restart();
+                CurrentCluster.Restart();
                 break;
         }
     }
 
-    private long Put()
+    private long PutRandomValue()
     {
-        Task<PutResult> put = Restored.Store.PutAsync($"k{random.Next(3)}", $"{random.NextUInt64():x}").AsTask();
-        Restored.RunUntilComplete(put);
-        return put.Result.Revision;
+        Task<PutResult> putTask = CurrentCluster.Store.PutAsync($"k{random.Next(3)}", $"{random.NextUInt64():x}").AsTask();
+        CurrentCluster.RunUntilComplete(putTask);
+        return putTask.Result.Revision;
     }
 
-    private void Write()
+    private void RunRandomWrites()
     {
-        for (int writes = 1 + random.Next(4); writes > 0; writes--)
+        for (int writesLeft = 1 + random.Next(4); writesLeft > 0; writesLeft--)
         {
             string action = BackupWorkloadActions.PickRandom(random);
             if (areObjectsIntact || action is not ("command" or "snapshot"))
-                Restored.RunUntilComplete(BackupWorkloadActions.RunAsync(action, Restored.Store, () => Restored.CommandCounter, random));
+                CurrentCluster.RunUntilComplete(
+                    BackupWorkloadActions.RunAsync(action, CurrentCluster.Store, () => CurrentCluster.CommandCounter, random));
             if (random.Chance(0.7))
-                Put();
+                PutRandomValue();
         }
     }
 
     private void RollBackDirectory()
     {
-        (IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger) = Restored.CopyDirectory();
-        for (int saves = 1 + random.Next(2); saves > 0; saves--)
+        (IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger) = CurrentCluster.CopyDirectory();
+        for (int backupsLeft = 1 + random.Next(2); backupsLeft > 0; backupsLeft--)
         {
-            Write();
-            Restored.WaitForBackup();
+            RunRandomWrites();
+            CurrentCluster.WaitForBackup();
         }
-        Restored.Dispose();
-        _restored = new RestoredCluster(ClusterId, files, ledger, Restored.Environment, random) { HasGeneratedId = Restored.HasGeneratedId };
-        for (int writes = random.Next(3); writes > 0; writes--)
-            Write();
+        CurrentCluster.Dispose();
+        _currentCluster = new RestoredCluster(ClusterId, files, ledger, CurrentCluster.Environment, random)
+        {
+            HasGeneratedId = CurrentCluster.HasGeneratedId,
+        };
+        for (int writesLeft = random.Next(3); writesLeft > 0; writesLeft--)
+            RunRandomWrites();
     }
 
     private void StopCleanly()
     {
-        long revision = Put();
-        Restored.RunUntilComplete(Restored.Store.Backups!.SaveFinalBackupAsync(TimeSpan.FromSeconds(5)));
+        long revision = PutRandomValue();
+        CurrentCluster.RunUntilComplete(CurrentCluster.Store.Backups!.SaveFinalBackupAsync(TimeSpan.FromSeconds(5)));
         if (Checker.FindRestorePoint(Checker.OwnHistoryOptions!).Revision < revision)
             throw new SimulationException($"Restore: a graceful shutdown did not back up the last revision, {revision}.");
-        Restored.Restart();
+        CurrentCluster.Restart();
     }
 
     // Removes, archives or truncates a file that the newest state needs. The leader must notice that, and take a full backup.
     private void DamageNewestFile()
     {
-        Restored.WaitForBackup();
-        SimulatedBackupTarget target = original.Target;
-        string name = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).File;
+        CurrentCluster.WaitForBackup();
+        SimulatedBackupTarget target = originalEnvironment.Target;
+        string name = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).LastChangeFile;
         target.IsDamaged = true;
         if (random.Chance(0.3))
             target.Archive(target.Files[name]);
@@ -216,16 +226,16 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment original, Split
             target.Files.Remove(name);
         else
             target.Files[name].Bytes = target.Files[name].Bytes[..^9];
-        int written = target.AllWrittenFiles.Count;
-        for (int round = 0; !target.AllWrittenFiles.Skip(written).Any(static file => file.Name is { ParentId: 0, IsFull: false }); round++)
+        int fileCountBefore = target.AllWrittenFiles.Count;
+        for (int round = 0; !target.AllWrittenFiles.Skip(fileCountBefore).Any(static file => file.Name is { ParentId: 0, IsFull: false }); round++)
         {
             // A scheduled full backup may come first, which also repairs the damage.
-            if (target.AllWrittenFiles.Skip(written).Any(static file => file.Name is { IsFull: true }))
+            if (target.AllWrittenFiles.Skip(fileCountBefore).Any(static file => file.Name is { IsFull: true }))
                 return;
             if (round == BackupsUntilRepairMax)
                 throw new SimulationException($"Restore: the damage injected into backup file {name} was not detected.");
-            Put();
-            Restored.WaitForBackup();
+            PutRandomValue();
+            CurrentCluster.WaitForBackup();
         }
     }
 }

@@ -61,11 +61,11 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
             file.Write(0, initialFile);
         }
         using KeyValueStateMachine machine = new(directory, StoreOptions, wakesWatchesInline: true) { SessionsMax = sessionsMax };
-        for (int next = 0; next <= _commands.Count; next++)
+        for (int nextCommandIndex = 0; nextCommandIndex <= _commands.Count; nextCommandIndex++)
         {
-            if (next > 0)
-                machine.Apply([_commands[next - 1]], this);
-            if (next > _replayedCount)
+            if (nextCommandIndex > 0)
+                machine.Apply([_commands[nextCommandIndex - 1]], this);
+            if (nextCommandIndex > _replayedCount)
                 RecordState(machine);
         }
         _replayedCount = _commands.Count;
@@ -77,7 +77,7 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
         using MvccReadTransaction view = machine.Store.BeginRead();
         long index = machine.Applied.Index.Value;
         // Leases that expire together get one revision each.
-        for (long revision = _states is [.., var last] ? last.Revision + 1 : view.Revision; revision < view.Revision; revision++)
+        for (long revision = _states is [.., var lastState] ? lastState.Revision + 1 : view.Revision; revision < view.Revision; revision++)
         {
             // Jump over the billion revisions that a restore skips.
             revision = Math.Max(revision, view.CompactedRevision);
@@ -85,15 +85,15 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
                 _states.Add(StoreState.Read(view, index, revision));
         }
         _states.Add(StoreState.Read(view, index));
-        BackupState backups = BackupState.Read(view);
-        if (backups is { LastChangeFile: { } saved, LastFullBackup: { } full } && backups.LastGoodTime != _lastSuccessTime)
-            _savedBackups.UnionWith([saved, full]);
-        _lastSuccessTime = backups.LastGoodTime;
-        long erased = machine.Erasure.Revision;
+        BackupState backupState = BackupState.Read(view);
+        if (backupState is { LastChangeFile: { } lastChangeFile, LastFullBackup: { } lastFullBackup } && backupState.LastGoodTime != _lastSuccessTime)
+            _savedBackups.UnionWith([lastChangeFile, lastFullBackup]);
+        _lastSuccessTime = backupState.LastGoodTime;
+        long erasedRevision = machine.Erasure.Revision;
         // A chain of files offers no restore points until its full backup is saved, and none after a gap.
-        long? newest = backups.LastChangeFile is { } file && _savedBackups.Contains(file) ? file.Revision : null;
-        if (erased > _previousRevisions.Erased && newest >= _previousRevisions.Compacted && newest < erased)
-            _revisionErasedBeforeBackup ??= newest + 1;
-        _previousRevisions = (erased, view.CompactedRevision);
+        long? newestSavedRevision = backupState.LastChangeFile is { } file && _savedBackups.Contains(file) ? file.Revision : null;
+        if (erasedRevision > _previousRevisions.Erased && newestSavedRevision >= _previousRevisions.Compacted && newestSavedRevision < erasedRevision)
+            _revisionErasedBeforeBackup ??= newestSavedRevision + 1;
+        _previousRevisions = (erasedRevision, view.CompactedRevision);
     }
 }

@@ -23,54 +23,58 @@ internal sealed class RestoreChecker(BackupEnvironment environment, SplittableRa
 
     /// <summary>The options that select this cluster's backup history, or null before its first backup.</summary>
     public RestoreOptions? OwnHistoryOptions =>
-        NewestSavedFile is { } file ? new() { Target = Target, History = BackupFileName.Describe(file.Name!.History) } : null;
+        NewestSavedFile is { } file ? new() { Target = Target, History = BackupFileName.Describe(file.Name!.HistoryId) } : null;
 
     /// <summary>Checks the newest state, the restore window, and some revisions and times.</summary>
-    public void CheckAll(int samples)
+    public void CheckAll(int sampleCount)
     {
         if (Target.HasCorruptState || OwnHistoryOptions is not { } ownOptions)
             return;
-        SimulatedBackupFile? garbled = Target.AllWrittenFiles.Find(file => file.IsGarbled && IsReportedAsSaved(file));
-        Require(garbled is null, $"{garbled?.Name} was reported as saved, although the backup target stored a corrupt copy.");
-        CheckNewest(mayBeAmbiguous: true);
+        SimulatedBackupFile? garbledFile = Target.AllWrittenFiles.Find(file => file.IsGarbled && IsReportedAsSaved(file));
+        Require(garbledFile is null, $"{garbledFile?.Name} was reported as saved, although the backup target stored a corrupt copy.");
+        CheckLatestRestore(mayBeAmbiguous: true);
         BackupRange[] ranges = [.. BuildReport().Ranges.Where(range => range.History == ownOptions.History)];
         SimulatedBackupFile[] files =
-            [.. ChangesFiles.Where(file => file.Name!.History == NewestSavedFile!.Name!.History).OrderBy(static file => file.AppliedIndex)];
+            [.. ChangesFiles.Where(file => file.Name!.HistoryId == NewestSavedFile!.Name!.HistoryId).OrderBy(static file => file.AppliedIndex)];
         // Require only a quarter of the window, because clocks may run twice as fast, and every failover counts as one backup interval.
         CheckRetentionWindow(fraction: 0.25);
-        for (int sample = 0; sample < samples && ranges.Length > 0; sample++)
+        for (int sample = 0; sample < sampleCount && ranges.Length > 0; sample++)
         {
             BackupRange range = ranges[random.Next(ranges.Length)];
-            CheckRevision(ownOptions with { Revision = range.FirstRevision + random.Next(range.LastRevision - range.FirstRevision + 1) }, files);
-            CheckTime(ownOptions with { Time = files[random.Next(files.Length)].Time.AddMilliseconds(5) }, files);
+            CheckRestoreByRevision(
+                ownOptions with { Revision = range.FirstRevision + random.Next(range.LastRevision - range.FirstRevision + 1) }, files);
+            CheckRestoreByTime(ownOptions with { Time = files[random.Next(files.Length)].UploadStartTime.AddMilliseconds(5) }, files);
         }
-        CheckTime(ownOptions with { Time = environment.Now.AddMilliseconds(5) }, files);
+        CheckRestoreByTime(ownOptions with { Time = environment.Now.AddMilliseconds(5) }, files);
     }
 
     /// <summary>
     /// Checks that a restore without a revision gives what the cluster saved last, and never the state of a drill or an abandoned copy.
     /// </summary>
-    public void CheckNewest(bool mayBeAmbiguous)
+    public void CheckLatestRestore(bool mayBeAmbiguous)
     {
-        if (Target.HasCorruptState || NewestSavedFile is not { } newest)
+        if (Target.HasCorruptState || NewestSavedFile is not { } newestFile)
             return;
         try
         {
             RestorePoint point = FindRestorePoint(new RestoreOptions { Target = Target });
             SimulatedBackupFile file = FileOf(point);
             Require(
-                file.Ledger == environment.Ledger || file == newest, $"{file.Name} was chosen as the latest backup, but another cluster saved it.");
-            bool isUnfinished = !Target.Files.Values.Any(other => other.Name is { IsFull: true } full && full.History == newest.Name!.History);
+                file.Ledger == environment.Ledger
+                    || file == newestFile, $"{file.Name} was chosen as the latest backup, but another cluster saved it.");
+            bool lacksFullBackup = !Target.Files.Values.Any(
+                other => other.Name is { IsFull: true } fullBackupName && fullBackupName.HistoryId == newestFile.Name!.HistoryId);
             Require(
-                file.AppliedIndex >= newest.AppliedIndex || (isUnfinished && point.Warning is not null),
-                $"{file.Name} was chosen as the latest backup, although {newest.Name} was saved later.");
-            Compare(point);
+                file.AppliedIndex >= newestFile.AppliedIndex || (lacksFullBackup && point.Warning is not null),
+                $"{file.Name} was chosen as the latest backup, although {newestFile.Name} was saved later.");
+            CompareWithLedger(point);
         }
         catch (RaftKvException refusal)
         {
-            bool listsBoth = refusal.Message.Contains("several clusters", StringComparison.Ordinal)
+            bool errorListsBothClusters = refusal.Message.Contains("several clusters", StringComparison.Ordinal)
                 && refusal.Message.Contains(OwnHistoryOptions!.History!, StringComparison.Ordinal);
-            Require((mayBeAmbiguous && listsBoth) || IsCausedByBadFile(refusal), $"Restoring the latest backup failed: {refusal.Message}");
+            Require(
+                (mayBeAmbiguous && errorListsBothClusters) || IsCausedByBadFile(refusal), $"Restoring the latest backup failed: {refusal.Message}");
         }
     }
 
@@ -78,9 +82,10 @@ internal sealed class RestoreChecker(BackupEnvironment environment, SplittableRa
     public void CheckRetentionWindow(double fraction)
     {
         TimeSpan minimumAge = fraction * (BackupEnvironment.FullBackupsKept - 1) * BackupEnvironment.FullBackupInterval;
-        SimulatedBackupFile? deleted = Target.AllWrittenFiles.Find(
-            file => file.DeletedAt - file.Time < minimumAge && IsReportedAsSaved(file) && !IsChangesFileLost(file));
-        Require(deleted is null, $"{deleted?.Name} was deleted {(deleted?.DeletedAt - deleted?.Time)?.TotalSeconds} s after it was saved, which is "
+        SimulatedBackupFile? deletedFile = Target.AllWrittenFiles.Find(
+            file => file.DeletedAt - file.UploadStartTime < minimumAge && IsReportedAsSaved(file) && !IsChangesFileLost(file));
+        Require(deletedFile is null,
+            $"{deletedFile?.Name} was deleted {(deletedFile?.DeletedAt - deletedFile?.UploadStartTime)?.TotalSeconds} s after it was saved, which is "
             + "earlier than the backup retention allows.");
     }
 
@@ -92,52 +97,56 @@ internal sealed class RestoreChecker(BackupEnvironment environment, SplittableRa
             new BackupReader(Target, new InstantScheduler(environment.Now, random), null, default) { Keys = Target.Keys.CreateRestoreKeys() }, null);
 
     /// <summary>Compares a restored store with the state that the cluster had.</summary>
-    public void Compare(RestorePoint point, MvccStore restored)
+    public void CompareWithLedger(RestorePoint point, MvccStore restoredStore)
     {
-        using MvccReadTransaction view = restored.BeginRead();
-        StoreState actual = StoreState.Read(view, 0);
+        using MvccReadTransaction view = restoredStore.BeginRead();
+        StoreState actualState = StoreState.Read(view, 0);
         environment.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Restore);
         SimulatedBackupFile file = FileOf(point);
-        bool isFileEnd = point.Revision == file.Name!.Revision;
+        bool isLastRevisionOfFile = point.Revision == file.Name!.Revision;
         StoreState[] states = [.. file.Ledger.States.Where(state => state.Revision == point.Revision && state.Index <= file.AppliedIndex)];
         string context = $"Revision {point.Revision} from {file.Name}";
         Require(states.Length > 0, $"{context} never existed.");
-        foreach (string key in states[^1].Keys.Keys.Union(actual.Keys.Keys))
+        foreach (string key in states[^1].Keys.Keys.Union(actualState.Keys.Keys))
         {
-            (string Value, string Facts) expected = states[^1].Keys.GetValueOrDefault(key), actualEntry = actual.Keys.GetValueOrDefault(key);
+            (string Value, string Facts) expectedEntry = states[^1].Keys.GetValueOrDefault(key), actualEntry =
+                actualState.Keys.GetValueOrDefault(key);
             // A cache entry's value may have left the history before it was saved.
-            bool mayBeMissing = !isFileEnd && key.StartsWith(BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
-                && (expected.Value?.StartsWith(BackupWorkloadActions.CacheValuePrefix, StringComparison.Ordinal) == true
-                    || (expected.Value == "" && !HasSameWriterAsParent(file)));
-            Require(expected == actualEntry
-                || (mayBeMissing && actualEntry.Value is null), $"{context} has {key} = {actualEntry}, but the cluster had {expected}.");
+            bool mayBeMissing = !isLastRevisionOfFile && key.StartsWith(BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
+                && (expectedEntry.Value?.StartsWith(BackupWorkloadActions.CacheValuePrefix, StringComparison.Ordinal) == true
+                    || (expectedEntry.Value == "" && !HasSameWriterAsParent(file)));
+            Require(expectedEntry == actualEntry
+                || (mayBeMissing && actualEntry.Value is null), $"{context} has {key} = {actualEntry}, but the cluster had {expectedEntry}.");
         }
-        foreach ((long lease, long remaining) in actual.LeaseRemainingMillis.Where(
-            pair => states[^1].Leases == actual.Leases || states[^1].HasKeysWithLease(pair.Key)))
+        foreach ((long lease, long remainingMillis) in actualState.LeaseRemainingMillis.Where(
+            pair => states[^1].Leases == actualState.Leases || states[^1].HasKeysWithLease(pair.Key)))
         {
-            Require(remaining >= states[^1].LeaseRemainingMillis[lease],
-                $"{context} restores lease {lease} with {remaining} ms remaining, but the lease had {states[^1].LeaseRemainingMillis[lease]} ms.");
+            Require(remainingMillis >= states[^1].LeaseRemainingMillis[lease],
+                $"{context} restores lease {lease} with {remainingMillis} ms remaining, "
+                    + $"but the lease had {states[^1].LeaseRemainingMillis[lease]} ms.");
         }
         foreach (long lease in states[^1].LeaseRemainingMillis.Keys.Where(
-            lease => states[^1].HasKeysWithLease(lease) && actual.HasKeysWithLease(lease)))
+            lease => states[^1].HasKeysWithLease(lease) && actualState.HasKeysWithLease(lease)))
         {
             Require(
-                actual.LeaseTtlMillis[lease] == states[^1].LeaseTtlMillis[lease], $"{context} restores lease {lease} with a different time to live.");
+                actualState.LeaseTtlMillis[lease] == states[^1].LeaseTtlMillis[lease],
+                $"{context} restores lease {lease} with a different time to live.");
         }
-        if (isFileEnd || HasSameWriterAsParent(file))
+        if (isLastRevisionOfFile || HasSameWriterAsParent(file))
         {
             Require(
-                states.Any(state => (!isFileEnd || state == states[^1])
-                    && (state.Leases ?? actual.Leases, state.Records, state.Settings) == (actual.Leases, actual.Records, actual.Settings)),
-                $"{context} has leases [{actual.Leases}] and records [{actual.Records} {actual.Settings}], "
+                states.Any(state => (!isLastRevisionOfFile || state == states[^1])
+                    && (state.Leases
+                        ?? actualState.Leases, state.Records, state.Settings) == (actualState.Leases, actualState.Records, actualState.Settings)),
+                $"{context} has leases [{actualState.Leases}] and records [{actualState.Records} {actualState.Settings}], "
                 + $"but the cluster had [{states[^1].Leases}] and [{states[^1].Records} {states[^1].Settings}].");
             return;
         }
         // Also accept the file's final records: a restarted leader cannot know that a record was changed and changed back between two files.
         Require(
-            states.Any(state => state.Records == actual.Records)
-                || file.Ledger.States.Last(state => state.Index <= file.AppliedIndex).Records == actual.Records,
-            $"{context} has records [{actual.Records}], but the cluster had [{states[^1].Records}].");
+            states.Any(state => state.Records == actualState.Records)
+                || file.Ledger.States.Last(state => state.Index <= file.AppliedIndex).Records == actualState.Records,
+            $"{context} has records [{actualState.Records}], but the cluster had [{states[^1].Records}].");
     }
 
     private static void Require(bool condition, string violation)
@@ -149,10 +158,11 @@ internal sealed class RestoreChecker(BackupEnvironment environment, SplittableRa
     private bool IsReportedAsSaved(SimulatedBackupFile file) => file.Name is { } name && environment.Ledger.SavedBackups.Contains(name);
 
     // A full backup cannot be restored without the changes file that has its ID. If a fault removed that file, the backup may be deleted early.
-    private bool IsChangesFileLost(SimulatedBackupFile file) => file.Name is { IsFull: true } full && Target.AllWrittenFiles.Exists(changes =>
-        changes is { Name: { IsFull: false } name, DeletedAt: null } && name.Id == full.Id && !Target.Files.ContainsValue(changes));
+    private bool IsChangesFileLost(SimulatedBackupFile file) => file.Name is { IsFull: true } fullBackupName
+        && Target.AllWrittenFiles.Exists(changes =>
+        changes is { Name: { IsFull: false } name, DeletedAt: null } && name.Id == fullBackupName.Id && !Target.Files.ContainsValue(changes));
 
-    private SimulatedBackupFile FileOf(RestorePoint point) => Target.Files[point.File];
+    private SimulatedBackupFile FileOf(RestorePoint point) => Target.Files[point.LastChangeFile];
 
     // Whether one leader wrote both this file and its parent in one term, and so saw every change in between.
     private bool HasSameWriterAsParent(SimulatedBackupFile file) =>
@@ -167,56 +177,57 @@ internal sealed class RestoreChecker(BackupEnvironment environment, SplittableRa
             || Target.AllWrittenFiles.Exists(file => file.Name is { IsFull: true } && !IsReportedAsSaved(file)
                 && refusal.Message.Contains(file.Name, StringComparison.Ordinal));
 
-    private void Compare(RestorePoint point)
+    private void CompareWithLedger(RestorePoint point)
     {
         using MemoryDirectory directory = new();
-        using MvccStore store = point.Build(directory, new KeyValueStoreOptions(), random.Chance(0.2) ? 0 : StoreRecovery.RevisionBump, null);
-        Compare(point, store);
+        using MvccStore store = point.BuildStore(directory, new KeyValueStoreOptions(), random.Chance(0.2) ? 0 : StoreRecovery.RevisionBump, null);
+        CompareWithLedger(point, store);
     }
 
-    private void CheckRevision(RestoreOptions options, SimulatedBackupFile[] files)
+    private void CheckRestoreByRevision(RestoreOptions options, SimulatedBackupFile[] files)
     {
         RestorePoint? point = null;
         try
         {
             point = FindRestorePoint(options);
             Require(point.Revision == options.Revision, $"Revision {options.Revision} was requested, but revision {point.Revision} was restored.");
-            SimulatedBackupFile? last = files.LastOrDefault(
+            SimulatedBackupFile? lastEligibleFile = files.LastOrDefault(
                 file => file.Name!.Revision == options.Revision && IsReportedAsSaved(file) && !file.WasDeletionAttempted);
-            Require(Target.IsDamaged || !(FileOf(point).AppliedIndex < last?.AppliedIndex),
-                $"{point.File} was restored, although {last?.Name} is a newer backup of the same revision.");
-            Compare(point);
+            Require(Target.IsDamaged || !(FileOf(point).AppliedIndex < lastEligibleFile?.AppliedIndex),
+                $"{point.LastChangeFile} was restored, although {lastEligibleFile?.Name} is a newer backup of the same revision.");
+            CompareWithLedger(point);
         }
         catch (RaftKvException refusal)
         {
-            bool isUnknown = point is not null && !HasSameWriterAsParent(FileOf(point))
+            bool isCausedByWriterChange = point is not null && !HasSameWriterAsParent(FileOf(point))
                 && refusal.Message.Contains("records", StringComparison.Ordinal);
-            bool isUnusable = (point is not null || Target.IsDamaged) && IsCausedByBadFile(refusal);
-            Require(isUnknown || isUnusable, $"Revision {options.Revision} is listed as restorable, but restoring it failed: {refusal.Message}");
+            bool isFileUnusable = (point is not null || Target.IsDamaged) && IsCausedByBadFile(refusal);
+            Require(isCausedByWriterChange
+                || isFileUnusable, $"Revision {options.Revision} is listed as restorable, but restoring it failed: {refusal.Message}");
         }
     }
 
-    private void CheckTime(RestoreOptions options, SimulatedBackupFile[] files)
+    private void CheckRestoreByTime(RestoreOptions options, SimulatedBackupFile[] files)
     {
         // Check a restore by time only if the first and last files have correct times, because only then is a wrong clock detectable.
         SimulatedBackupFile[] chain = [.. files.Where(IsReportedAsSaved)];
         if (Target.IsDamaged || chain.Length == 0 || !Array.TrueForAll([chain[0], chain[^1], files[0], files[^1]], file => file.IsClockCorrect))
             return;
-        SimulatedBackupFile? last = chain.LastOrDefault(file => file.Time <= options.Time);
+        SimulatedBackupFile? lastEligibleFile = chain.LastOrDefault(file => file.UploadStartTime <= options.Time);
         try
         {
             SimulatedBackupFile file = FileOf(FindRestorePoint(options));
             Require(
-                file.Time <= options.Time && !(file.Ledger == environment.Ledger && file.AppliedIndex < last?.AppliedIndex),
+                file.UploadStartTime <= options.Time && !(file.Ledger == environment.Ledger && file.AppliedIndex < lastEligibleFile?.AppliedIndex),
                 $"Restoring to {BackupFileName.Describe(options.Time!.Value)} selected {file.Name}, "
-                + $"although {last?.Name} was the last file saved by then.");
+                + $"although {lastEligibleFile?.Name} was the last file saved by then.");
         }
         catch (RaftKvException refusal)
         {
             bool isCausedByClock = refusal.Message.Contains("clock", StringComparison.Ordinal) && files.Any(file => !file.IsClockCorrect)
-                && (options.Time < environment.Now || files.Any(file => !file.IsClockCorrect && file.Name!.Time < environment.Now));
+                && (options.Time < environment.Now || files.Any(file => !file.IsClockCorrect && file.Name!.CapturedAt < environment.Now));
             Require(
-                last is null or { WasDeletionAttempted: true } || isCausedByClock || IsCausedByBadFile(refusal),
+                lastEligibleFile is null or { WasDeletionAttempted: true } || isCausedByClock || IsCausedByBadFile(refusal),
                 $"Restoring to {BackupFileName.Describe(options.Time!.Value)} failed: {refusal.Message}");
         }
     }

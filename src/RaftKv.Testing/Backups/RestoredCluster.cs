@@ -21,24 +21,25 @@ internal sealed class RestoredCluster : IDisposable
     /// <param name="name">The cluster ID.</param>
     /// <param name="files">The initial files of the member's directory.</param>
     /// <param name="ledger">The cluster's history so far.</param>
-    /// <param name="previous">The previous cluster, which provides the target and the time.</param>
+    /// <param name="previousEnvironment">The previous cluster, which provides the target and the time.</param>
     /// <param name="random">The source of randomness for the run.</param>
     public RestoredCluster(
-        string name, IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger, BackupEnvironment previous, SplittableRandom random)
+        string name, IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger, BackupEnvironment previousEnvironment,
+        SplittableRandom random)
     {
         _name = name;
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),
             Members = 1,
-            Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
+            Formats = SimulatedBuilds.Formats(SimulatedBuilds.LastBuild, 1, SimulatedBuilds.KeyValueFormatMax),
             OpenMachine = (_, directory) =>
                 _machine = new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         })
         {
-            TraceLine = previous.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
+            TraceLine = previousEnvironment.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
         };
-        Environment = new BackupEnvironment(cluster, previous.Target, ledger, previous.Now.AddMilliseconds(10));
+        Environment = new BackupEnvironment(cluster, previousEnvironment.Target, ledger, previousEnvironment.Now.AddMilliseconds(10));
         Node.RestoreDisk(files);
         Restart();
     }
@@ -54,43 +55,43 @@ internal sealed class RestoredCluster : IDisposable
     public KeyValueStateMachine Machine => _machine!;
 
     /// <summary>The store, which begins to save backups when it is first used.</summary>
-    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, CreateOptions(Environment.Target.Keys.ForNextProcess()));
+    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, CreateOptions(Environment.Target.Keys.KeysForNextProcess()));
 
     public ReplicatedObject<CommandCounter> CommandCounter => _counter ??= Backups.CommandCounter.Open(Store);
 
     public SimulatedNode Node => Environment.Cluster.Nodes[0];
 
     /// <summary>Restores as <see cref="RestorePoint.Restore"/> does.</summary>
-    public static RestoredCluster FromRestorePoint(string name, RestorePoint point, BackupEnvironment previous, SplittableRandom random)
+    public static RestoredCluster FromRestorePoint(string name, RestorePoint point, BackupEnvironment previousEnvironment, SplittableRandom random)
     {
         SimulatedDisk disk = new(random.Fork("disk"));
-        using (MvccStore store = point.Build(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
+        using (MvccStore store = point.BuildStore(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
         {
             // Reset the store's log position, because a simulated member's log begins at index 1.
             using (MvccWriteTransaction batch = store.BeginWrite())
                 batch.Commit(default);
             store.Checkpoint();
         }
-        return new RestoredCluster(name, FilesOf(disk), new ExpectedStateLedger(disk.ReadFile(StoreFile)), previous, random);
+        return new RestoredCluster(name, FilesOf(disk), new ExpectedStateLedger(disk.ReadFile(StoreFile)), previousEnvironment, random);
     }
 
     /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
     public void RestoreAtBootstrap(RestoreOptions restore, SplittableRandom random)
     {
-        Task Begin() => new BootstrapRestore(Node.Requests!, Machine, new KeyValueStoreOptions
+        Task StartRestore() => new BootstrapRestore(Node.Requests!, Machine, new KeyValueStoreOptions
         {
             Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Environment.CreateClock(Node),
-            BackupEncryptionKey = Environment.Target.Keys.ForRestore.Current,
-            PreviousBackupEncryptionKey = Environment.Target.Keys.ForRestore.Previous,
+            BackupEncryptionKey = Environment.Target.Keys.KeysForRestore.Current,
+            PreviousBackupEncryptionKey = Environment.Target.Keys.KeysForRestore.Previous,
         }, default).CompleteAsync();
 
-        Task first = Begin();
-        Environment.Cluster.RunUntil(() => first.IsCompleted || Machine.Store.Revision > 1);
+        Task firstRestoreTask = StartRestore();
+        Environment.Cluster.RunUntil(() => firstRestoreTask.IsCompleted || Machine.Store.Revision > 1);
         Environment.Cluster.Run(random.Next(5000));
         Restart();
         // Overload the node, so that pieces are rejected or time out while later ones are in flight.
         Node.OverloadedUntilMicros = Environment.Cluster.NowMicros + random.Next(300_000);
-        RunUntilComplete(Begin());
+        RunUntilComplete(StartRestore());
         Node.OverloadedUntilMicros = 0;
     }
 
@@ -117,7 +118,7 @@ internal sealed class RestoredCluster : IDisposable
     {
         _ = Store;
         long index = Machine.Applied.Index.Value;
-        int rounds = 0;
+        int roundCount = 0;
         // Wait for two rounds, because the first may have begun before the last write.
         Environment.Cluster.RunUntil(() =>
         {
@@ -125,14 +126,14 @@ internal sealed class RestoredCluster : IDisposable
                 return false;
             using MvccReadTransaction view = Machine.Store.BeginRead();
             BackupState state = BackupState.Read(view);
-            if (state is { LastGoodTime: not null, LastChangeFile: { } last } && Store.BackupStatus!.Failure is null)
-                RequireFullBackup(last);
+            if (state is { LastGoodTime: not null, LastChangeFile: { } lastChangeFile } && Store.BackupStatus!.Failure is null)
+                RequireFullBackup(lastChangeFile);
             Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
-            rounds += state.Version > index && state is { LastFullBackup: not null, Failure: null } && state.LastGoodRevision == view.Revision
+            roundCount += state.Version > index && state is { LastFullBackup: not null, Failure: null } && state.LastGoodRevision == view.Revision
                 ? 1
                 : 0;
             index = Machine.Applied.Index.Value;
-            return rounds == 2;
+            return roundCount == 2;
         });
     }
 
@@ -154,13 +155,13 @@ internal sealed class RestoredCluster : IDisposable
         LeaseTimeProvider = Node.Requests!.Time, BackupEncryptionKey = keys.Current, PreviousBackupEncryptionKey = keys.Previous,
     };
 
-    private void RequireFullBackup(BackupFileName last)
+    private void RequireFullBackup(BackupFileName lastChangeFile)
     {
-        BackupHistory history = new BackupListing([.. Environment.Target.Files.Keys]).GetHistory(last.History);
-        if (history.Ancestry(last).Last().ParentId == 0 && !history.FullBackupsBefore(last).Any())
+        BackupHistory history = new BackupListing([.. Environment.Target.Files.Keys]).GetHistory(lastChangeFile.HistoryId);
+        if (history.Ancestry(lastChangeFile).Last().ParentId == 0 && !history.FullBackupsBefore(lastChangeFile).Any())
         {
             throw new SimulationException(
-                $"Restore: the backups are reported as healthy, but the backup chain that ends with {last} has no full backup.");
+                $"Restore: the backups are reported as healthy, but the backup chain that ends with {lastChangeFile} has no full backup.");
         }
     }
 

@@ -26,7 +26,7 @@ internal sealed class SimulatedBackupConnection(BackupEnvironment environment, S
             Name = BackupFileName.Parse(name),
             Ledger = environment.Ledger,
             AppliedIndex = node.Machine!.Applied.Index.Value,
-            Time = environment.Now,
+            UploadStartTime = environment.Now,
             IsClockCorrect = environment.IsClockCorrect(node),
             Writer = (_process, _process.Status.Raft.Term.Value),
         };
@@ -47,8 +47,8 @@ internal sealed class SimulatedBackupConnection(BackupEnvironment environment, S
             if (Target.Fault == "locks" || file?.IsLocked == true)
                 throw new IOException("The file is locked.");
             environment.Cluster.TraceEvent(node.Id, $"deletes {name}");
-            if (Target.Files.Remove(name, out SimulatedBackupFile? deleted))
-                deleted.DeletedAt = environment.Now;
+            if (Target.Files.Remove(name, out SimulatedBackupFile? deletedFile))
+                deletedFile.DeletedAt = environment.Now;
             return true;
         });
     }
@@ -81,22 +81,22 @@ internal sealed class SimulatedBackupConnection(BackupEnvironment environment, S
     private async Task<T> RequestAsync<T>(Func<T> serve)
     {
         string? fault = Target.Fault == "throttles" && random.Chance(0.5) ? "refuses" : Target.Fault;
-        TaskCompletionSource<T> served = new();
+        TaskCompletionSource<T> responseSource = new();
         environment.Cluster.Events.ScheduleAfter(1 + random.Next(fault == "hangs" ? HangMicrosMax : NormalLatencyMicrosMax), () =>
         {
             try
             {
                 T result = fault == "refuses" ? throw new IOException("The target refuses the request.") : serve();
-                served.SetResult(fault == "drops" ? throw new IOException("The target's response was lost.") : result);
+                responseSource.SetResult(fault == "drops" ? throw new IOException("The target's response was lost.") : result);
             }
             catch (Exception failure) when (failure is IOException or InvalidDataException)
             {
-                served.SetException(failure);
+                responseSource.SetException(failure);
             }
         });
-        await Task.WhenAny(served.Task).InPlace();
+        await Task.WhenAny(responseSource.Task).InPlace();
         // Wait on the process's own clock, which delays the response during a pause, and drops it after a crash.
         await Task.Delay(TimeSpan.FromMilliseconds(1), _process.Time).InPlace();
-        return await served.Task.InPlace();
+        return await responseSource.Task.InPlace();
     }
 }

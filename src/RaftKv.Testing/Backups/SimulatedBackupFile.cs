@@ -15,7 +15,7 @@ internal sealed class SimulatedBackupFile
     public required long AppliedIndex { get; init; }
 
     /// <summary>The true time at which the upload began.</summary>
-    public required DateTimeOffset Time { get; init; }
+    public required DateTimeOffset UploadStartTime { get; init; }
 
     public required bool IsClockCorrect { get; init; }
 

@@ -16,20 +16,20 @@ internal sealed class SimulatedBackupKeys(string? mode)
     public static IReadOnlyList<string> Modes { get; } = ["encrypted", "enabling", "rotating"];
 
     /// <summary>The keys to use for a restore.</summary>
-    public (string? Current, string? Previous) ForRestore => (mode is null ? null : FirstKey, mode == "rotating" ? SecondKey : null);
+    public (string? Current, string? Previous) KeysForRestore => (mode is null ? null : FirstKey, mode == "rotating" ? SecondKey : null);
 
-    public (string? Current, string? Previous) ForNextProcess() =>
-        mode is "enabling" or "rotating" && _processCount++ % 2 == 0 ? (ForRestore.Previous, FirstKey) : ForRestore;
+    public (string? Current, string? Previous) KeysForNextProcess() =>
+        mode is "enabling" or "rotating" && _processCount++ % 2 == 0 ? (KeysForRestore.Previous, FirstKey) : KeysForRestore;
 
-    public BackupKeyRing CreateRestoreKeys() => new(ForRestore.Current, ForRestore.Previous);
+    public BackupKeyRing CreateRestoreKeys() => new(KeysForRestore.Current, KeysForRestore.Previous);
 
     /// <summary>Throws unless the newest state needs only the current key. An operator relies on that to retire the previous key.</summary>
     public void RequireOnlyCurrentKey(BackupState state, SimulatedBackupTarget target)
     {
-        if (mode is null || state is not { HasMixedKeys: false, LastFullBackup: { } full, LastChangeFile: { } last })
+        if (mode is null || state is not { HasMixedKeys: false, LastFullBackup: { } lastFullBackup, LastChangeFile: { } lastChangeFile })
             return;
-        BackupHistory history = new BackupListing([.. target.Files.Keys]).GetHistory(last.History);
-        foreach (BackupFileName name in history.Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(full))
+        BackupHistory history = new BackupListing([.. target.Files.Keys]).GetHistory(lastChangeFile.HistoryId);
+        foreach (BackupFileName name in history.Ancestry(lastChangeFile).TakeWhile(file => file.Id != lastFullBackup.Id).Append(lastFullBackup))
         {
             if (target.Files.GetValueOrDefault(name) is not { IsGarbled: false } file)
                 continue;

@@ -31,11 +31,11 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken) => throw UnexpectedWriteError();
 
-    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => Task.FromResult(Open(name, Throttle));
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => Task.FromResult(Open(name, MaybeThrottle));
 
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
-        Throttle();
+        MaybeThrottle();
         return Task.FromResult<IReadOnlyList<string>>([.. Files.Keys]);
     }
 
@@ -56,7 +56,7 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
 
     private static World.SimulationException UnexpectedWriteError() => new("A restore tried to modify the backup target, which it must only read.");
 
-    private void Throttle()
+    private void MaybeThrottle()
     {
         if (random.Chance(0.1))
             throw new IOException("The simulated backup target is throttling the restore's requests.");

@@ -23,35 +23,35 @@ internal sealed record StoreState(
     public required Dictionary<long, long> LeaseTtlMillis { get; init; }
 
     /// <summary>Whether a lease exists and has keys.</summary>
-    public bool HasKeysWithLease(long lease) =>
-        LeaseRemainingMillis.ContainsKey(lease) && Keys.Values.Any(key => key.Facts.EndsWith($" {lease}", StringComparison.Ordinal));
+    public bool HasKeysWithLease(long leaseId) =>
+        LeaseRemainingMillis.ContainsKey(leaseId) && Keys.Values.Any(key => key.Facts.EndsWith($" {leaseId}", StringComparison.Ordinal));
 
     public static StoreState Read(MvccReadTransaction view, long index, long revision = 0)
     {
-        Storage.Mvcc.RangeResult all = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });
+        Storage.Mvcc.RangeResult allKeys = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });
         ILookup<bool, string> records = view.ListBlobs(BlobNames.Record([]), default, int.MaxValue)
-            .Select(static blob => $"{Text(blob.Name[1..])}={Convert.ToHexString(StoredRecordTable.Decode("", blob.Value).Value.Span)}")
+            .Select(static blob => $"{DecodeLatin1(blob.Name[1..])}={Convert.ToHexString(StoredRecordTable.Decode("", blob.Value).Value.Span)}")
             .Where(static record => !record.StartsWith("raftkv/backup", StringComparison.Ordinal)
                 && !record.StartsWith("raftkv/restored", StringComparison.Ordinal))
             .ToLookup(static record => record.StartsWith("raftkv/", StringComparison.Ordinal));
-        ClusterTime clock = ClusterClockRecord.Read(view).Reading.Time;
+        ClusterTime clusterTime = ClusterClockRecord.Read(view).Reading.Time;
         List<LeaseChange> leases = LeaseRecord.ReadAll(view);
         return new StoreState(
             index,
             revision == 0 ? view.Revision : revision,
-            all.Items.ToImmutableSortedDictionary(
-                static pair => Text(pair.Key),
-                static pair => (Text(pair.Value), $"{pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
+            allKeys.Items.ToImmutableSortedDictionary(
+                static pair => DecodeLatin1(pair.Key),
+                static pair => (DecodeLatin1(pair.Value), $"{pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
                 StringComparer.Ordinal),
-            revision == 0 ? string.Join(' ', leases.Select(static lease => $"{lease.Id}:{lease.Record?.TimeToLive}")) : null,
+            revision == 0 ? string.Join(' ', leases.Select(static lease => $"{lease.Id}:{lease.Record?.TimeToLiveMillis}")) : null,
             string.Join(' ', records[false]),
             string.Join(' ', records[true]))
         {
-            LeaseTtlMillis = leases.ToDictionary(static lease => lease.Id, static lease => lease.Record!.Value.TimeToLive),
+            LeaseTtlMillis = leases.ToDictionary(static lease => lease.Id, static lease => lease.Record!.Value.TimeToLiveMillis),
             LeaseRemainingMillis = leases.ToDictionary(
-                static lease => lease.Id, lease => lease.Record!.Value.RemainingAt(clock.MillisForLease(lease.Id))),
+                static lease => lease.Id, lease => lease.Record!.Value.RemainingMillisAt(clusterTime.MillisForLease(lease.Id))),
         };
     }
 
-    private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);
+    private static string DecodeLatin1(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);
 }

@@ -18,19 +18,19 @@ public sealed class CounterTotal(string prefix) : IHistoryChecker
     {
         ArgumentNullException.ThrowIfNull(history);
         List<string> violations = [];
-        foreach (IGrouping<string, HistoryCall> counter in history.Calls.Where(IsIncrement).GroupBy(call => call.Call.Then[0].Key))
+        foreach (IGrouping<string, HistoryCall> counterIncrements in history.Calls.Where(IsIncrement).GroupBy(call => call.Call.Then[0].Key))
         {
-            int acknowledged = counter.Count(call => call.Answer is { Succeeded: true });
-            int unknown = counter.Count(call => call.Fate == CallFate.Unknown);
+            int acknowledgedCount = counterIncrements.Count(call => call.Answer is { Succeeded: true });
+            int unknownOutcomeCount = counterIncrements.Count(call => call.Fate == CallFate.Unknown);
             foreach (MemberState state in history.Events.OfType<MemberState>())
             {
-                string text = state.Pairs.FirstOrDefault(pair => pair.Key == counter.Key).Value ?? "0";
+                string text = state.Pairs.FirstOrDefault(pair => pair.Key == counterIncrements.Key).Value ?? "0";
                 long total = long.Parse(text, CultureInfo.InvariantCulture);
-                if (total < acknowledged || total > acknowledged + unknown)
+                if (total < acknowledgedCount || total > acknowledgedCount + unknownOutcomeCount)
                 {
                     violations.Add(
-                        $"{state.Actor} has {total} in {counter.Key}, but {acknowledged} increments were acknowledged "
-                        + $"and {unknown} have an unknown outcome.");
+                        $"{state.Actor} has {total} in {counterIncrements.Key}, but {acknowledgedCount} increments were acknowledged "
+                        + $"and {unknownOutcomeCount} have an unknown outcome.");
                 }
             }
         }

@@ -17,39 +17,39 @@ public sealed class ExactlyOnce : IHistoryChecker
     {
         ArgumentNullException.ThrowIfNull(history);
         RevisionLog log = history.Revisions;
-        Dictionary<(string Key, string Value), (int Requested, int Happened)> puts = [];
+        Dictionary<(string Key, string Value), (int Requested, int Happened)> countsByPut = [];
         foreach (HistoryCall call in history.Calls)
         {
-            foreach ((string, string) put in Puts(call))
-                CollectionsMarshal.GetValueRefOrAddDefault(puts, put, out _).Requested++;
+            foreach ((string, string) put in PutsOf(call))
+                CollectionsMarshal.GetValueRefOrAddDefault(countsByPut, put, out _).Requested++;
         }
         foreach (HistoryChange change in log.Changes)
         {
             if (change.Value is not null)
-                CollectionsMarshal.GetValueRefOrAddDefault(puts, (change.Key, change.Value), out _).Happened++;
+                CollectionsMarshal.GetValueRefOrAddDefault(countsByPut, (change.Key, change.Value), out _).Happened++;
         }
         List<string> violations = [];
         foreach (HistoryCall call in history.Calls)
         {
-            foreach ((string Key, string Value) put in Puts(call))
+            foreach ((string Key, string Value) put in PutsOf(call))
             {
-                (int requested, int applied) = puts[put];
-                if (requested == 1 && applied > 1)
-                    violations.Add($"{call}: {put.Value} was put {applied} times.");
-                else if (requested == 1 && applied == 1 && call.Fate == CallFate.Failed)
+                (int requestedCount, int appliedCount) = countsByPut[put];
+                if (requestedCount == 1 && appliedCount > 1)
+                    violations.Add($"{call}: {put.Value} was put {appliedCount} times.");
+                else if (requestedCount == 1 && appliedCount == 1 && call.Fate == CallFate.Failed)
                     violations.Add($"{call}: the call failed, but {put.Value} was written.");
             }
         }
-        violations.AddRange(puts.Where(put => put.Value.Requested == 0)
+        violations.AddRange(countsByPut.Where(put => put.Value.Requested == 0)
             .Select(put => $"{put.Key.Value} was put to {put.Key.Key}, but no client requested that write."));
         return violations;
     }
 
     // A call with a single step needs no Distinct.
-    private static IEnumerable<(string Key, string Value)> Puts(HistoryCall call)
+    private static IEnumerable<(string Key, string Value)> PutsOf(HistoryCall call)
     {
-        if (call.Call.Then is [{ } only] && call.Call.Else.Count == 0)
-            return only.Kind == StoreStepKind.Put ? [(only.Key, only.Text!)] : [];
+        if (call.Call.Then is [{ } onlyStep] && call.Call.Else.Count == 0)
+            return onlyStep.Kind == StoreStepKind.Put ? [(onlyStep.Key, onlyStep.Text!)] : [];
         return call.Call.Steps.Where(step => step.Kind == StoreStepKind.Put).Select(step => (step.Key, step.Text!)).Distinct();
     }
 }

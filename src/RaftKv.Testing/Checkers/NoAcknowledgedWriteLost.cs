@@ -28,10 +28,10 @@ public sealed class NoAcknowledgedWriteLost : IHistoryChecker
         violations.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
             .Where(state => state.Revision < log.Last)
             .Select(state => $"{state.Actor} ended at revision {state.Revision}, but a watch received revision {log.Last}."));
-        long acknowledged = history.Calls.Max(call => call.Answer?.Revision) ?? 0;
+        long highestAcknowledgedRevision = history.Calls.Max(call => call.Answer?.Revision) ?? 0;
         violations.AddRange(history.Events.OfType<MemberState>().GroupBy(state => state.Actor).Select(states => states.Last())
-            .Where(state => state.Revision < acknowledged)
-            .Select(state => $"{state.Actor} ended at revision {state.Revision}, but {acknowledged} was acknowledged."));
+            .Where(state => state.Revision < highestAcknowledgedRevision)
+            .Select(state => $"{state.Actor} ended at revision {state.Revision}, but {highestAcknowledgedRevision} was acknowledged."));
         return violations;
     }
 

@@ -13,15 +13,17 @@ public sealed class ReplicaEquality : IHistoryChecker
     {
         ArgumentNullException.ThrowIfNull(history);
         List<string> violations = [];
-        foreach (IGrouping<long, MemberState> revision in history.Events.OfType<MemberState>().GroupBy(state => state.Revision))
+        foreach (IGrouping<long, MemberState> statesAtRevision in history.Events.OfType<MemberState>().GroupBy(state => state.Revision))
         {
-            MemberState first = revision.First();
-            foreach (MemberState other in revision)
+            MemberState firstState = statesAtRevision.First();
+            foreach (MemberState otherState in statesAtRevision)
             {
-                if (!other.Pairs.SequenceEqual(first.Pairs))
-                    violations.Add($"{first.Actor} and {other.Actor} hold different pairs at revision {revision.Key}.");
-                else if (other.Hash != first.Hash)
-                    violations.Add($"{first.Actor} and {other.Actor} have hashes {first.Hash:X8} and {other.Hash:X8} at {revision.Key}.");
+                if (!otherState.Pairs.SequenceEqual(firstState.Pairs))
+                    violations.Add($"{firstState.Actor} and {otherState.Actor} hold different pairs at revision {statesAtRevision.Key}.");
+                else if (otherState.Hash != firstState.Hash)
+                    violations.Add(
+                        $"{firstState.Actor} and {otherState.Actor} have hashes {firstState.Hash:X8} and {otherState.Hash:X8} at "
+                            + $"{statesAtRevision.Key}.");
             }
         }
         return violations;

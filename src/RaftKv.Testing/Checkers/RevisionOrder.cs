@@ -19,20 +19,20 @@ public sealed class RevisionOrder : IHistoryChecker
         List<string> violations = [.. CheckRealTimeOrder(history)];
         if (!log.IsComplete)
             return violations;
-        HistoryCall[] completed =
+        HistoryCall[] completedCalls =
         [
             .. history.Calls.Where(call => call.Answer is not null && RevisionObservedBy(call) <= log.Last).OrderBy(RevisionObservedBy),
         ];
         StoreModel model = new(history.Calls.Select(call => call.Call));
         StoreModelState state = model.Initial;
         long revision = 1;
-        foreach (HistoryCall call in completed)
+        foreach (HistoryCall call in completedCalls)
         {
             for (; revision < RevisionObservedBy(call); revision++)
                 state = ApplyChanges(state, log[revision + 1]!.Value.Changes);
-            model.Apply(state, call.Call, out StoreAnswer expected);
-            if (!expected.Agrees(call.Answer!))
-                violations.Add($"{call}: at revision {revision} the correct response is {string.Join(' ', expected.Results)}.");
+            model.Apply(state, call.Call, out StoreAnswer expectedResponse);
+            if (!expectedResponse.Agrees(call.Answer!))
+                violations.Add($"{call}: at revision {revision} the correct response is {string.Join(' ', expectedResponse.Results)}.");
         }
         return violations;
     }

@@ -53,33 +53,33 @@ public sealed class StoreModel : SequentialModel<StoreModelState, StoreCall, Sto
     {
         ArgumentNullException.ThrowIfNull(state);
         ArgumentNullException.ThrowIfNull(call);
-        StoreModelState current = state;
+        StoreModelState currentState = state;
         bool guardsPass = true;
         foreach (StoreGuard guard in call.Guards)
             guardsPass &= state[guard.Key] == guard.Value;
         IReadOnlyList<StoreStep> steps = guardsPass ? call.Then : call.Else;
         string[] results = steps.Count == 0 ? [] : new string[steps.Count];
         for (int i = 0; i < results.Length; i++)
-            results[i] = Run(steps[i], ref current);
+            results[i] = ApplyStep(steps[i], ref currentState);
         answer = new StoreAnswer(0, guardsPass, results);
-        return current;
+        return currentState;
     }
 
-    private static string Run(StoreStep step, ref StoreModelState current)
+    private static string ApplyStep(StoreStep step, ref StoreModelState currentState)
     {
-        StoreModelState before = current;
+        StoreModelState stateBefore = currentState;
         switch (step.Kind)
         {
             case StoreStepKind.Put:
-                current = before.With(step.Key, step.Text);
+                currentState = stateBefore.With(step.Key, step.Text);
                 return ".";
             case StoreStepKind.Delete:
-                current = before.With(step.Key, null);
-                return before[step.Key] is null ? "0" : "1";
+                currentState = stateBefore.With(step.Key, null);
+                return stateBefore[step.Key] is null ? "0" : "1";
             case StoreStepKind.Get:
-                return StoreAnswer.Value(before[step.Key]);
+                return StoreAnswer.Value(stateBefore[step.Key]);
             default:
-                return StoreAnswer.Pairs(before.Pairs.Where(pair => step.Covers(pair.Key)));
+                return StoreAnswer.Pairs(stateBefore.Pairs.Where(pair => step.Covers(pair.Key)));
         }
     }
 }

@@ -17,19 +17,19 @@ public sealed class StoreModelState : IEquatable<StoreModelState>
     public IReadOnlyList<KeyValuePair<string, string>> Pairs => _pairs;
 
     /// <summary>The value of a key, or null.</summary>
-    public string? this[string key] => Find(key) is >= 0 and var index ? _pairs[index].Value : null;
+    public string? this[string key] => FindIndex(key) is >= 0 and var index ? _pairs[index].Value : null;
 
     /// <summary>Returns a copy with a new value for a key. A null value removes the key.</summary>
     public StoreModelState With(string key, string? value)
     {
-        int index = Find(key);
+        int index = FindIndex(key);
         if (index < 0)
             return value is null ? this : new StoreModelState([.. _pairs[..~index], KeyValuePair.Create(key, value), .. _pairs[~index..]]);
         if (value is null)
             return new StoreModelState([.. _pairs[..index], .. _pairs[(index + 1)..]]);
-        KeyValuePair<string, string>[] changed = [.. _pairs];
-        changed[index] = KeyValuePair.Create(key, value);
-        return new StoreModelState(changed);
+        KeyValuePair<string, string>[] updatedPairs = [.. _pairs];
+        updatedPairs[index] = KeyValuePair.Create(key, value);
+        return new StoreModelState(updatedPairs);
     }
 
     /// <inheritdoc/>
@@ -51,9 +51,9 @@ public sealed class StoreModelState : IEquatable<StoreModelState>
     public override bool Equals(object? obj) => Equals(obj as StoreModelState);
 
     /// <inheritdoc/>
-    public override int GetHashCode() => _hash ??= Hash();
+    public override int GetHashCode() => _hash ??= ComputeHash();
 
-    private int Hash()
+    private int ComputeHash()
     {
         HashCode hash = default;
         foreach ((string key, string value) in _pairs)
@@ -64,7 +64,7 @@ public sealed class StoreModelState : IEquatable<StoreModelState>
         return hash.ToHashCode();
     }
 
-    private int Find(string key)
+    private int FindIndex(string key)
     {
         (int low, int high) = (0, _pairs.Length - 1);
         while (low <= high)

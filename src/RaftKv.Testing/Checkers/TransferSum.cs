@@ -29,14 +29,14 @@ public sealed class TransferSum(string prefix, long total) : IHistoryChecker
         foreach (MemberState state in history.Events.OfType<MemberState>())
             CheckSum(state.Pairs, $"{state.Actor} at revision {state.Revision}", violations);
         RevisionLog log = history.Revisions;
-        StoreModelState current = StoreModelState.Empty;
+        StoreModelState currentState = StoreModelState.Empty;
         for (long revision = log.First; log.IsComplete && revision <= log.Last; revision++)
         {
-            StoreModelState before = current;
+            StoreModelState stateBefore = currentState;
             foreach (HistoryChange change in log[revision]?.Changes ?? [])
-                current = IsAccount(change.Key) ? current.With(change.Key, change.Value) : current;
-            if (!ReferenceEquals(current, before))
-                CheckSum(current.Pairs, $"revision {revision}", violations);
+                currentState = IsAccount(change.Key) ? currentState.With(change.Key, change.Value) : currentState;
+            if (!ReferenceEquals(currentState, stateBefore))
+                CheckSum(currentState.Pairs, $"revision {revision}", violations);
         }
         return violations;
     }

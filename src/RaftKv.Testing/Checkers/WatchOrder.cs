@@ -30,8 +30,8 @@ public sealed class WatchOrder : IHistoryChecker
                         $"{refused.Actor} was told that revision {nextRevisionByWatch[refused.Actor]} is compacted, but the store was only "
                         + $"compacted up to {refused.CompactedRevision}.");
                     break;
-                case WatchDelivered delivered:
-                    CheckDelivery(delivered, nextRevisionByWatch, log, violations);
+                case WatchDelivered delivery:
+                    CheckDelivery(delivery, nextRevisionByWatch, log, violations);
                     break;
                 default:
                     break;
@@ -41,48 +41,49 @@ public sealed class WatchOrder : IHistoryChecker
     }
 
     private static void CheckDelivery(
-        WatchDelivered delivered, Dictionary<string, long> nextRevisionByWatch, RevisionLog log, List<string> violations)
+        WatchDelivered delivery, Dictionary<string, long> nextRevisionByWatch, RevisionLog log, List<string> violations)
     {
-        string watch = delivered.Actor;
-        long expected = nextRevisionByWatch.GetValueOrDefault(watch, 2);
-        IReadOnlyList<HistoryChange> changes = delivered.Changes;
+        string watchName = delivery.Actor;
+        long expectedRevision = nextRevisionByWatch.GetValueOrDefault(watchName, 2);
+        IReadOnlyList<HistoryChange> changes = delivery.Changes;
         // Split the batch into runs of one revision. A revision that appears in two runs was delivered twice.
         for (int start = 0, end; start < changes.Count; start = end)
         {
             long revision = changes[start].Revision;
             for (end = start + 1; end < changes.Count && changes[end].Revision == revision;)
                 end++;
-            if (revision < expected)
-                violations.Add($"{watch} got revision {revision} again or out of order, after {expected - 1}.");
-            for (; expected < revision; expected++)
+            if (revision < expectedRevision)
+                violations.Add($"{watchName} got revision {revision} again or out of order, after {expectedRevision - 1}.");
+            for (; expectedRevision < revision; expectedRevision++)
             {
-                if (log[expected] is { } missed)
-                    violations.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
+                if (log[expectedRevision] is { } missedRevision)
+                    violations.Add($"{watchName} missed revision {expectedRevision}, which {missedRevision.Watch} saw.");
             }
-            if (log[revision] is { } known && !AreChangesEqual(known.Changes, changes, start, end))
+            if (log[revision] is { } loggedRevision && !AreChangesEqual(loggedRevision.Changes, changes, start, end))
             {
-                violations.Add($"{watch} saw revision {revision} as {string.Join(' ', changes.Take(start..end))}, but {known.Watch} saw it as "
-                    + $"{string.Join(' ', known.Changes)}.");
+                violations.Add(
+                    $"{watchName} saw revision {revision} as {string.Join(' ', changes.Take(start..end))}, but {loggedRevision.Watch} saw it as "
+                    + $"{string.Join(' ', loggedRevision.Changes)}.");
             }
-            expected = Math.Max(expected, revision + 1);
+            expectedRevision = Math.Max(expectedRevision, revision + 1);
         }
-        if (delivered.Through < expected - 1)
-            violations.Add($"{watch} was given revision {expected - 1} in a batch that claims to end at revision {delivered.Through}.");
-        for (; expected <= delivered.Through; expected++)
+        if (delivery.Through < expectedRevision - 1)
+            violations.Add($"{watchName} was given revision {expectedRevision - 1} in a batch that claims to end at revision {delivery.Through}.");
+        for (; expectedRevision <= delivery.Through; expectedRevision++)
         {
-            if (log[expected] is { } missed)
-                violations.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
+            if (log[expectedRevision] is { } missedRevision)
+                violations.Add($"{watchName} missed revision {expectedRevision}, which {missedRevision.Watch} saw.");
         }
-        nextRevisionByWatch[watch] = expected;
+        nextRevisionByWatch[watchName] = expectedRevision;
     }
 
-    private static bool AreChangesEqual(IReadOnlyList<HistoryChange> known, IReadOnlyList<HistoryChange> changes, int start, int end)
+    private static bool AreChangesEqual(IReadOnlyList<HistoryChange> loggedChanges, IReadOnlyList<HistoryChange> changes, int start, int end)
     {
-        if (known.Count != end - start)
+        if (loggedChanges.Count != end - start)
             return false;
-        for (int i = 0; i < known.Count; i++)
+        for (int i = 0; i < loggedChanges.Count; i++)
         {
-            if (known[i] != changes[start + i])
+            if (loggedChanges[i] != changes[start + i])
                 return false;
         }
         return true;

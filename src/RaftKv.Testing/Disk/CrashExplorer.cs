@@ -46,9 +46,9 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
         ArgumentNullException.ThrowIfNull(check);
         int[] choiceCounts = disk.CrashOutcomeCounts();
         Moments++;
-        bool isComplete = CountCombinations(choiceCounts) <= statesMax;
-        MomentsComplete += isComplete ? 1 : 0;
-        foreach (int[] choices in isComplete ? AllCombinations(choiceCounts) : SampleCombinations(choiceCounts))
+        bool isExhaustive = CountCombinations(choiceCounts) <= statesMax;
+        MomentsComplete += isExhaustive ? 1 : 0;
+        foreach (int[] choices in isExhaustive ? AllCombinations(choiceCounts) : SampleCombinations(choiceCounts))
         {
             States++;
             check(disk.CopyAfterCrash(choices));
@@ -80,24 +80,26 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
 
     private IEnumerable<int[]> SampleCombinations(int[] choiceCounts)
     {
-        int[] allLost = new int[choiceCounts.Length];
-        int[] allKept = [.. choiceCounts.Select(count => count - 1)];
-        yield return allLost;
-        yield return allKept;
-        int[] variableItems = [.. Enumerable.Range(0, choiceCounts.Length).Where(item => choiceCounts[item] > 1)];
-        int singleItemCount = Math.Min(variableItems.Length, statesMax / 4);
+        int[] allLostChoices = new int[choiceCounts.Length];
+        int[] allKeptChoices = [.. choiceCounts.Select(count => count - 1)];
+        yield return allLostChoices;
+        yield return allKeptChoices;
+        int[] itemsWithSeveralOutcomes = [.. Enumerable.Range(0, choiceCounts.Length).Where(item => choiceCounts[item] > 1)];
+        int singleItemCount = Math.Min(itemsWithSeveralOutcomes.Length, statesMax / 4);
         for (int i = 0; i < singleItemCount; i++)
         {
-            int item = variableItems[variableItems.Length == singleItemCount ? i : random.Next(variableItems.Length)];
-            int[] kept = (int[])allLost.Clone();
-            kept[item] = allKept[item];
-            yield return kept;
-            int[] lost = (int[])allKept.Clone();
-            lost[item] = 0;
-            yield return lost;
+            int item = itemsWithSeveralOutcomes[itemsWithSeveralOutcomes.Length == singleItemCount
+                ? i
+                : random.Next(itemsWithSeveralOutcomes.Length)];
+            int[] oneKeptChoices = (int[])allLostChoices.Clone();
+            oneKeptChoices[item] = allKeptChoices[item];
+            yield return oneKeptChoices;
+            int[] oneLostChoices = (int[])allKeptChoices.Clone();
+            oneLostChoices[item] = 0;
+            yield return oneLostChoices;
         }
 
-        for (int visited = 2 + (2 * singleItemCount); visited < statesMax; visited++)
+        for (int visitedCount = 2 + (2 * singleItemCount); visitedCount < statesMax; visitedCount++)
             yield return [.. choiceCounts.Select(count => random.Next(count))];
     }
 }

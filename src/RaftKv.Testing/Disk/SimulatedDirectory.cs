@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Disk;
 internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryEntries entries) : IStorageDirectory
 {
     private readonly int _bootNumber = disk.BootNumber;
-    private bool _failed;
+    private bool _hasFailed;
 
     public string Path => "/" + entries.Path;
 
@@ -38,7 +38,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
             CheckName(name);
             if (entries.Files.ContainsKey(name))
                 throw new StorageIoException($"{entries.PathOf(name)} exists.");
-            Change(DiskOperationKind.Create, name, () => entries.Create(name));
+            ApplyChange(DiskOperationKind.Create, name, () => entries.Create(name));
             return new SimulatedFile(disk, entries.PathOf(name), name, entries.Files[name]);
         }
     }
@@ -62,8 +62,8 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
             CheckName(to);
             if (!entries.Files.ContainsKey(from))
                 throw new StorageIoException($"{entries.PathOf(from)}: no such file.");
-            CheckClosed(from);
-            Change(DiskOperationKind.Rename, from, () => entries.Rename(from, to));
+            ThrowIfFileOpen(from);
+            ApplyChange(DiskOperationKind.Rename, from, () => entries.Rename(from, to));
         }
     }
 
@@ -72,8 +72,8 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             CheckName(name);
-            CheckClosed(name);
-            Change(DiskOperationKind.Delete, name, () => entries.Delete(name));
+            ThrowIfFileOpen(name);
+            ApplyChange(DiskOperationKind.Delete, name, () => entries.Delete(name));
         }
     }
 
@@ -96,7 +96,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
                 throw disk.PowerOff();
             if (fault == DiskFault.Fail)
             {
-                _failed = true;
+                _hasFailed = true;
                 ThrowIfUnusable();
             }
 
@@ -109,9 +109,9 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             ThrowIfUnusable();
-            if (entries.Locked)
+            if (entries.IsLocked)
                 throw new StorageLockedException($"{Path} is locked by another live process.");
-            entries.Locked = true;
+            entries.IsLocked = true;
             return new SimulatedDirectoryLock(disk, entries, _bootNumber);
         }
     }
@@ -120,7 +120,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
     {
     }
 
-    private void Change(DiskOperationKind kind, string name, Action change)
+    private void ApplyChange(DiskOperationKind kind, string name, Action change)
     {
         DiskFault fault = disk.BeginOperation(kind, entries.PathOf(name), 0, 0);
         change();
@@ -136,30 +136,30 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         ThrowIfUnusable();
     }
 
-    private void CheckClosed(string name)
+    private void ThrowIfFileOpen(string name)
     {
-        if (entries.Files.TryGetValue(name, out SimulatedInode? inode) && inode.OpenHandles > 0)
+        if (entries.Files.TryGetValue(name, out SimulatedInode? inode) && inode.OpenHandleCount > 0)
             throw new StorageIoException($"{entries.PathOf(name)} is open.");
     }
 
     private void ThrowIfUnusable()
     {
         disk.ThrowIfCrashed(_bootNumber);
-        if (_failed)
+        if (_hasFailed)
             throw new StorageFailedException($"A flush of the directory {Path} failed, so the directory can no longer be used.");
     }
 
     private sealed class SimulatedDirectoryLock(SimulatedDisk disk, SimulatedDirectoryEntries entries, int bootNumber) : IDisposable
     {
-        private bool _released;
+        private bool _isReleased;
 
         public void Dispose()
         {
             lock (disk.Gate)
             {
-                if (!_released && bootNumber == disk.BootNumber)
-                    entries.Locked = false;
-                _released = true;
+                if (!_isReleased && bootNumber == disk.BootNumber)
+                    entries.IsLocked = false;
+                _isReleased = true;
             }
         }
     }

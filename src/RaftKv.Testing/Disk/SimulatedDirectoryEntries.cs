@@ -5,8 +5,8 @@ namespace RaftKv.Testing.Disk;
 /// <summary>One directory's entries, both in the cache and on the disk.</summary>
 internal sealed class SimulatedDirectoryEntries(string path)
 {
-    private readonly List<EntryChange> _pending = [];
-    private SortedDictionary<string, SimulatedInode> _durable = new(StringComparer.Ordinal);
+    private readonly List<EntryChange> _unflushedChanges = [];
+    private SortedDictionary<string, SimulatedInode> _durableFiles = new(StringComparer.Ordinal);
 
     public string Path => path;
 
@@ -14,7 +14,7 @@ internal sealed class SimulatedDirectoryEntries(string path)
 
     public SortedDictionary<string, SimulatedDirectoryEntries> Directories { get; private init; } = new(StringComparer.Ordinal);
 
-    public bool Locked { get; set; }
+    public bool IsLocked { get; set; }
 
     public string PathOf(string name) => path.Length == 0 ? name : $"{path}/{name}";
 
@@ -27,7 +27,7 @@ internal sealed class SimulatedDirectoryEntries(string path)
     /// <summary>Releases all locks and file handles of a process that has died.</summary>
     public void ReleaseLocksAndHandles()
     {
-        Locked = false;
+        IsLocked = false;
         foreach (SimulatedInode inode in Inodes().Concat(Files.Values))
             inode.OnProcessDied();
         foreach (SimulatedDirectoryEntries directory in Directories.Values)
@@ -36,10 +36,10 @@ internal sealed class SimulatedDirectoryEntries(string path)
 
     public void Flush()
     {
-        if (_pending.Count == 0 && _durable.Count == Files.Count)
+        if (_unflushedChanges.Count == 0 && _durableFiles.Count == Files.Count)
             return;
-        _durable = new SortedDictionary<string, SimulatedInode>(Files, StringComparer.Ordinal);
-        _pending.Clear();
+        _durableFiles = new SortedDictionary<string, SimulatedInode>(Files, StringComparer.Ordinal);
+        _unflushedChanges.Clear();
     }
 
     /// <summary>
@@ -47,59 +47,59 @@ internal sealed class SimulatedDirectoryEntries(string path)
     /// subdirectories.
     /// </summary>
     public IEnumerable<int> CrashOutcomeCounts() =>
-        _pending.Select(_ => 2)
+        _unflushedChanges.Select(_ => 2)
             .Concat(Inodes().SelectMany(inode => inode.CrashOutcomeCounts()))
             .Concat(Directories.Values.SelectMany(directory => directory.CrashOutcomeCounts()));
 
     /// <summary>Returns the directory after a crash, given one outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
     public SimulatedDirectoryEntries CopyAfterCrash(IEnumerator<int> choices)
     {
-        SortedDictionary<string, SimulatedInode> names = new(_durable, StringComparer.Ordinal);
-        foreach (EntryChange change in _pending)
+        SortedDictionary<string, SimulatedInode> survivingFiles = new(_durableFiles, StringComparer.Ordinal);
+        foreach (EntryChange change in _unflushedChanges)
         {
             choices.MoveNext();
             if (choices.Current == 1)
-                change.ApplyTo(names);
+                change.ApplyTo(survivingFiles);
         }
 
         Dictionary<SimulatedInode, SimulatedInode> crashedInodes = [];
         foreach (SimulatedInode inode in Inodes())
             crashedInodes.Add(inode, inode.CopyAfterCrash(choices));
         SimulatedDirectoryEntries directory = new(path);
-        foreach ((string name, SimulatedInode inode) in names)
+        foreach ((string name, SimulatedInode inode) in survivingFiles)
             directory.Files.Add(name, crashedInodes[inode]);
-        foreach ((string name, SimulatedDirectoryEntries sub) in Directories)
-            directory.Directories.Add(name, sub.CopyAfterCrash(choices));
+        foreach ((string name, SimulatedDirectoryEntries subdirectory) in Directories)
+            directory.Directories.Add(name, subdirectory.CopyAfterCrash(choices));
         directory.Flush();
         return directory;
     }
 
     /// <summary>Draws a random outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
-    public List<int> PickCrashOutcomes(CrashWriteLossMode style, SplittableRandom random)
+    public List<int> PickCrashOutcomes(CrashWriteLossMode lossMode, SplittableRandom random)
     {
-        int cutoff = style switch
+        int cutoffIndex = lossMode switch
         {
             CrashWriteLossMode.LoseAll => 0,
-            CrashWriteLossMode.KeepPrefix => random.Next(_pending.Count + 1),
-            _ => _pending.Count,
+            CrashWriteLossMode.KeepPrefix => random.Next(_unflushedChanges.Count + 1),
+            _ => _unflushedChanges.Count,
         };
         List<int> choices = [];
-        for (int i = 0; i < _pending.Count; i++)
-            choices.Add(i < cutoff && (style != CrashWriteLossMode.KeepRandomSectors || random.Chance(0.5)) ? 1 : 0);
+        for (int i = 0; i < _unflushedChanges.Count; i++)
+            choices.Add(i < cutoffIndex && (lossMode != CrashWriteLossMode.KeepRandomSectors || random.Chance(0.5)) ? 1 : 0);
         foreach (SimulatedInode inode in Inodes())
-            choices.AddRange(inode.PickCrashOutcomes(style, random));
+            choices.AddRange(inode.PickCrashOutcomes(lossMode, random));
         foreach (SimulatedDirectoryEntries directory in Directories.Values)
-            choices.AddRange(directory.PickCrashOutcomes(style, random));
+            choices.AddRange(directory.PickCrashOutcomes(lossMode, random));
         return choices;
     }
 
     private IEnumerable<SimulatedInode> Inodes() =>
-        _durable.Values.Concat(_pending.Select(change => change.CreatedInode).OfType<SimulatedInode>()).Distinct();
+        _durableFiles.Values.Concat(_unflushedChanges.Select(change => change.CreatedInode).OfType<SimulatedInode>()).Distinct();
 
     private void Apply(EntryChange change)
     {
         change.ApplyTo(Files);
-        _pending.Add(change);
+        _unflushedChanges.Add(change);
     }
 
     /// <summary>A pending name change. A creation has an inode, a rename has an old name, and a deletion has neither.</summary>
@@ -111,8 +111,8 @@ internal sealed class SimulatedDirectoryEntries(string path)
                 files[Name] = CreatedInode;
             else if (OldName is null)
                 files.Remove(Name);
-            else if (files.Remove(OldName, out SimulatedInode? moved))
-                files[Name] = moved;
+            else if (files.Remove(OldName, out SimulatedInode? renamedInode))
+                files[Name] = renamedInode;
         }
     }
 }

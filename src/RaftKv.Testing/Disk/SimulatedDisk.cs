@@ -17,7 +17,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
 {
     private SimulatedDirectoryEntries _root = new("");
     private int _bootNumber;
-    private bool _isOff;
+    private bool _isPoweredOff;
 
     /// <summary>The root directory. Get it again after a crash.</summary>
     public IStorageDirectory Root => new SimulatedDirectory(this, _root);
@@ -60,7 +60,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         get
         {
             lock (Gate)
-                return _isOff;
+                return _isPoweredOff;
         }
     }
 
@@ -79,7 +79,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
             using List<int>.Enumerator choices = _root.PickCrashOutcomes((CrashWriteLossMode)random.Next(4), random).GetEnumerator();
             _root = _root.CopyAfterCrash(choices);
             _bootNumber++;
-            _isOff = false;
+            _isPoweredOff = false;
         }
     }
 
@@ -113,7 +113,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     internal long FileBytesWithPrefix(string prefix)
     {
         lock (Gate)
-            return Files().Where(path => path.StartsWith(prefix, StringComparison.Ordinal)).Sum(path => Find(path).Length);
+            return Files().Where(path => path.StartsWith(prefix, StringComparison.Ordinal)).Sum(path => FindInode(path).Length);
     }
 
     /// <summary>The content of a file as the running machine sees it. No fault applies.</summary>
@@ -122,7 +122,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     {
         lock (Gate)
         {
-            SimulatedInode inode = Find(path);
+            SimulatedInode inode = FindInode(path);
             byte[] content = new byte[inode.Length];
             inode.Read(0, content);
             return content;
@@ -156,7 +156,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     {
         lock (Gate)
         {
-            SimulatedInode inode = Find(path);
+            SimulatedInode inode = FindInode(path);
             ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(offset, inode.Length);
             inode.FlipBits(offset, mask);
         }
@@ -169,7 +169,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     public void MakeUnreadable(string path, long offset, long length)
     {
         lock (Gate)
-            Find(path).MakeUnreadable(offset, length);
+            FindInode(path).MakeUnreadable(offset, length);
     }
 
     /// <summary>Returns a copy of the disk with only the flushed data. This disk is unchanged.</summary>
@@ -187,8 +187,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
     {
         lock (Gate)
         {
-            using IEnumerator<int> next = choices.GetEnumerator();
-            return new SimulatedDisk(random.Fork("after a crash")) { _root = _root.CopyAfterCrash(next) };
+            using IEnumerator<int> choiceEnumerator = choices.GetEnumerator();
+            return new SimulatedDisk(random.Fork("after a crash")) { _root = _root.CopyAfterCrash(choiceEnumerator) };
         }
     }
 
@@ -219,8 +219,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
     /// <summary>Throws if growing a file would exceed the capacity.</summary>
     internal void ThrowIfOverCapacity(SimulatedInode inode, long length)
     {
-        long growth = length - inode.Length;
-        if (growth > 0 && CapacityBytes != long.MaxValue && SumFileBytes(_root) + growth > CapacityBytes)
+        long growthBytes = length - inode.Length;
+        if (growthBytes > 0 && CapacityBytes != long.MaxValue && SumFileBytes(_root) + growthBytes > CapacityBytes)
             throw new StorageFullException($"The simulated disk of {CapacityBytes} bytes is full.");
     }
 
@@ -254,13 +254,13 @@ public sealed class SimulatedDisk(SplittableRandom random)
 
     internal StorageFailedException PowerOff()
     {
-        _isOff = true;
+        _isPoweredOff = true;
         return CrashedError();
     }
 
     internal void ThrowIfCrashed(int bootNumber)
     {
-        if (_isOff || bootNumber != _bootNumber)
+        if (_isPoweredOff || bootNumber != _bootNumber)
             throw CrashedError();
     }
 
@@ -272,8 +272,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
     private static void CollectFilePaths(SimulatedDirectoryEntries directory, List<string> paths)
     {
         paths.AddRange(directory.Files.Keys.Select(directory.PathOf));
-        foreach (SimulatedDirectoryEntries sub in directory.Directories.Values)
-            CollectFilePaths(sub, paths);
+        foreach (SimulatedDirectoryEntries subdirectory in directory.Directories.Values)
+            CollectFilePaths(subdirectory, paths);
     }
 
     private void CountOperation(DiskOperationKind kind, long length)
@@ -294,7 +294,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
-    private SimulatedInode Find(string path)
+    private SimulatedInode FindInode(string path)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
         string[] parts = path.Split('/');

@@ -10,7 +10,7 @@ internal sealed class SimulatedFile : IStorageFile
     private readonly string _path;
     private readonly SimulatedInode _inode;
     private readonly int _bootNumber;
-    private bool _failed;
+    private bool _hasFailed;
     private bool _disposed;
 
     public SimulatedFile(SimulatedDisk disk, string path, string name, SimulatedInode inode)
@@ -20,7 +20,7 @@ internal sealed class SimulatedFile : IStorageFile
         _inode = inode;
         _bootNumber = disk.BootNumber;
         Name = name;
-        inode.OpenHandles++;
+        inode.OpenHandleCount++;
     }
 
     public string Name { get; }
@@ -91,7 +91,7 @@ internal sealed class SimulatedFile : IStorageFile
             if (fault == DiskFault.Fail)
             {
                 _disk.FailFlush(_inode);
-                _failed = true;
+                _hasFailed = true;
                 ThrowIfUnusable();
             }
 
@@ -104,7 +104,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             if (!_disposed && _bootNumber == _disk.BootNumber)
-                _inode.OpenHandles--;
+                _inode.OpenHandleCount--;
             _disposed = true;
         }
     }
@@ -113,7 +113,7 @@ internal sealed class SimulatedFile : IStorageFile
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _disk.ThrowIfCrashed(_bootNumber);
-        if (_failed)
+        if (_hasFailed)
             throw new StorageFailedException($"A flush of {_path} failed, so the file can no longer be read or written.");
     }
 }

@@ -43,7 +43,7 @@ internal sealed class SimulatedInode
 
     public long Length { get; private set; }
 
-    public int OpenHandles { get; set; }
+    public int OpenHandleCount { get; set; }
 
     public void Read(long offset, Span<byte> destination) => _cachedContent.Read(offset, destination);
 
@@ -52,7 +52,7 @@ internal sealed class SimulatedInode
         if (source.IsEmpty)
             return;
         // Perform the withheld write if the file is being reused, as a write at an earlier offset shows. A write of zeros cannot reveal the gap.
-        if (_withheldWrite is { } withheld && offset < withheld.Offset)
+        if (_withheldWrite is { } withheldWrite && offset < withheldWrite.Offset)
             ApplyWithheldWrite();
         _hasLaterWrite |= _withheldWrite is not null && source.ContainsAnyExcept((byte)0);
         _cachedContent.Write(offset, source);
@@ -78,12 +78,12 @@ internal sealed class SimulatedInode
     /// <summary>Performs the withheld write after all, because its loss could not be detected.</summary>
     public void ApplyWithheldWrite()
     {
-        if (_withheldWrite is not { } withheld)
+        if (_withheldWrite is not { } withheldWrite)
             return;
         _withheldWrite = null;
-        Write(withheld.Offset, withheld.Content);
-        _durableContent.Write(withheld.Offset, withheld.Content);
-        _durableLength = Math.Max(_durableLength, withheld.Offset + withheld.Content.Length);
+        Write(withheldWrite.Offset, withheldWrite.Content);
+        _durableContent.Write(withheldWrite.Offset, withheldWrite.Content);
+        _durableLength = Math.Max(_durableLength, withheldWrite.Offset + withheldWrite.Content.Length);
     }
 
     public void SetLength(long length)
@@ -111,7 +111,7 @@ internal sealed class SimulatedInode
         for (int i = 0; i < _unflushedSectors.Count; i++)
             _durableContent.Write(_unflushedSectors.GetKeyAtIndex(i) * SectorBytes, _unflushedSectors.GetValueAtIndex(i)[^1].Content);
         _durableContent.Truncate(_durableLength);
-        ClearPending();
+        ClearUnflushedChanges();
     }
 
     /// <summary>
@@ -128,14 +128,14 @@ internal sealed class SimulatedInode
 
         if (random.Chance(0.5))
             ApplyPendingLengths(long.MaxValue);
-        ClearPending();
+        ClearUnflushedChanges();
         _flushFailed = true;
     }
 
     /// <summary>Called when the process that had the file open has died. The cache drops the data that a failed flush did not write.</summary>
     public void OnProcessDied()
     {
-        OpenHandles = 0;
+        OpenHandleCount = 0;
         ApplyWithheldWrite();
         if (!_flushFailed)
             return;
@@ -159,7 +159,7 @@ internal sealed class SimulatedInode
     {
         SparseByteArray content = _durableContent.Clone();
         long length = _durableLength;
-        foreach ((long _, long newLength) in _pendingLengths.Take(Next(choices)))
+        foreach ((long _, long newLength) in _pendingLengths.Take(NextChoice(choices)))
         {
             if (newLength < length)
                 content.Truncate(newLength);
@@ -168,16 +168,16 @@ internal sealed class SimulatedInode
 
         foreach ((long sector, List<SectorVersion> versions) in _unflushedSectors)
         {
-            int keptVersions = Next(choices);
-            if (keptVersions > 0)
-                content.Write(sector * SectorBytes, versions[keptVersions - 1].Content);
+            int keptVersionCount = NextChoice(choices);
+            if (keptVersionCount > 0)
+                content.Write(sector * SectorBytes, versions[keptVersionCount - 1].Content);
         }
 
         // Apply the withheld write last, because the pending versions of its sectors lack its bytes. None of those versions was flushed.
-        if (_withheldWrite is { } withheld)
+        if (_withheldWrite is { } withheldWrite)
         {
-            content.Write(withheld.Offset, withheld.Content);
-            length = Math.Max(length, withheld.Offset + withheld.Content.Length);
+            content.Write(withheldWrite.Offset, withheldWrite.Content);
+            length = Math.Max(length, withheldWrite.Offset + withheldWrite.Content.Length);
         }
         content.Truncate(length);
         return new SimulatedInode(content, length, _unreadableRanges);
@@ -186,19 +186,19 @@ internal sealed class SimulatedInode
     /// <summary>Draws a random outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
     public List<int> PickCrashOutcomes(CrashWriteLossMode lossMode, SplittableRandom random)
     {
-        long cutoff = lossMode switch
+        long cutoffSequence = lossMode switch
         {
             CrashWriteLossMode.LoseAll => 0,
             CrashWriteLossMode.KeepAll => long.MaxValue,
             _ => random.Next(_sequence + 1),
         };
-        long lengthCutoff = lossMode == CrashWriteLossMode.KeepRandomSectors ? random.Next(_sequence + 1) : cutoff;
-        List<int> choices = [_pendingLengths.Count(change => change.Sequence <= lengthCutoff)];
+        long lengthCutoffSequence = lossMode == CrashWriteLossMode.KeepRandomSectors ? random.Next(_sequence + 1) : cutoffSequence;
+        List<int> choices = [_pendingLengths.Count(change => change.Sequence <= lengthCutoffSequence)];
         foreach (List<SectorVersion> versions in _unflushedSectors.Values)
         {
             choices.Add(lossMode == CrashWriteLossMode.KeepRandomSectors
                 ? random.Next(versions.Count + 1)
-                : versions.Count(v => v.Sequence < cutoff || (v.Sequence == cutoff && random.Chance(0.5))));
+                : versions.Count(v => v.Sequence < cutoffSequence || (v.Sequence == cutoffSequence && random.Chance(0.5))));
         }
 
         return choices;
@@ -229,7 +229,7 @@ internal sealed class SimulatedInode
         }
     }
 
-    private static int Next(IEnumerator<int> choices)
+    private static int NextChoice(IEnumerator<int> choices)
     {
         choices.MoveNext();
         return choices.Current;
@@ -243,24 +243,24 @@ internal sealed class SimulatedInode
         bytes.Write(offset, buffer);
     }
 
-    private void RecordSectorVersions(long first, long last)
+    private void RecordSectorVersions(long firstSector, long lastSector)
     {
-        for (long sector = first; sector <= last; sector++)
+        for (long sector = firstSector; sector <= lastSector; sector++)
         {
             if (!_spareSectors.TryPop(out byte[]? content))
                 content = new byte[SectorBytes];
             _cachedContent.Read(sector * SectorBytes, content);
             if (!_unflushedSectors.TryGetValue(sector, out List<SectorVersion>? versions))
-                _unflushedSectors.Add(sector, versions = _spareLists.TryPop(out List<SectorVersion>? spare) ? spare : []);
+                _unflushedSectors.Add(sector, versions = _spareLists.TryPop(out List<SectorVersion>? spareList) ? spareList : []);
             versions.Add(new SectorVersion(_sequence, content));
         }
     }
 
-    private void ApplyPendingLengths(long through)
+    private void ApplyPendingLengths(long lastSequence)
     {
         foreach ((long sequence, long length) in _pendingLengths)
         {
-            if (sequence > through)
+            if (sequence > lastSequence)
                 break;
             if (length < _durableLength)
                 _durableContent.Truncate(length);
@@ -268,7 +268,7 @@ internal sealed class SimulatedInode
         }
     }
 
-    private void ClearPending()
+    private void ClearUnflushedChanges()
     {
         foreach (List<SectorVersion> versions in _unflushedSectors.Values)
         {

@@ -13,11 +13,11 @@ internal sealed class EventQueue
 
     public int Count { get; private set; }
 
-    public void ScheduleAfter(long micros, Action action)
+    public void ScheduleAfter(long delayMicros, Action action)
     {
         if (Count == _heap.Length)
             Array.Resize(ref _heap, Count * 2);
-        ScheduledEvent entry = new(NowMicros + micros, _sequence++, action);
+        ScheduledEvent entry = new(NowMicros + delayMicros, _sequence++, action);
         int index = Count++;
         for (int parent; index > 0 && entry.IsBefore(_heap[parent = (index - 1) / HeapArity]); index = parent)
             _heap[index] = _heap[parent];
@@ -29,13 +29,13 @@ internal sealed class EventQueue
     {
         if (Count == 0)
             return false;
-        ScheduledEvent next = _heap[0];
-        ScheduledEvent last = _heap[--Count];
+        ScheduledEvent nextEvent = _heap[0];
+        ScheduledEvent lastEvent = _heap[--Count];
         _heap[Count] = default;
         if (Count > 0)
-            SiftDown(last);
-        NowMicros = next.DueMicros;
-        next.Callback();
+            SiftDown(lastEvent);
+        NowMicros = nextEvent.DueMicros;
+        nextEvent.Callback();
         return true;
     }
 
@@ -44,16 +44,16 @@ internal sealed class EventQueue
         int index = 0;
         while ((index * HeapArity) + 1 is var child && child < Count)
         {
-            int smallest = child;
-            for (int other = child + 1; other < Math.Min(child + HeapArity, Count); other++)
+            int earliestChild = child;
+            for (int sibling = child + 1; sibling < Math.Min(child + HeapArity, Count); sibling++)
             {
-                if (_heap[other].IsBefore(_heap[smallest]))
-                    smallest = other;
+                if (_heap[sibling].IsBefore(_heap[earliestChild]))
+                    earliestChild = sibling;
             }
-            if (!_heap[smallest].IsBefore(entry))
+            if (!_heap[earliestChild].IsBefore(entry))
                 break;
-            _heap[index] = _heap[smallest];
-            index = smallest;
+            _heap[index] = _heap[earliestChild];
+            index = earliestChild;
         }
         _heap[index] = entry;
     }

@@ -47,7 +47,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     /// <summary>Schedules work after a delay on this clock.</summary>
     protected abstract void ScheduleAfter(TimeSpan delay, Action work);
 
-    private sealed class Timer(SimulatedScheduler clock, Action callback) : ITimer
+    private sealed class Timer(SimulatedScheduler scheduler, Action callback) : ITimer
     {
         private TimeSpan _period;
         private long _generation;
@@ -70,7 +70,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
             return ValueTask.CompletedTask;
         }
 
-        private void Schedule(TimeSpan dueTime, long generation) => clock.ScheduleAfter(dueTime, () =>
+        private void Schedule(TimeSpan dueTime, long generation) => scheduler.ScheduleAfter(dueTime, () =>
         {
             if (_isDisposed || _generation != generation)
                 return;

@@ -35,20 +35,21 @@ public sealed class History
                     throw new FormatException($"Client {started.Actor} started a call while its previous call was still in flight.");
                 _calls.Add(call);
                 break;
-            case CallAnswered responded:
-                HistoryCall completedCall = EndCall(responded.Actor);
-                (completedCall.Fate, completedCall.Answer, completedCall.Ended) = (CallFate.Answered, responded.Answer, _events.Count);
+            case CallAnswered responseEvent:
+                HistoryCall completedCall = EndCall(responseEvent.Actor);
+                (completedCall.Fate, completedCall.Answer, completedCall.Ended) = (CallFate.Answered, responseEvent.Answer, _events.Count);
                 break;
-            case CallFailed { MayHaveHappened: false } failed:
-                HistoryCall failedCall = EndCall(failed.Actor);
+            case CallFailed { MayHaveHappened: false } failureEvent:
+                HistoryCall failedCall = EndCall(failureEvent.Actor);
                 (failedCall.Fate, failedCall.Ended) = (CallFate.Failed, _events.Count);
                 break;
-            case CallFailed unknown:
-                EndCall(unknown.Actor);
+            case CallFailed unknownOutcomeEvent:
+                EndCall(unknownOutcomeEvent.Actor);
                 break;
             case CallMisled misled:
-                HistoryCall first = EndCall(misled.Actor);
-                _calls.Insert(_calls.IndexOf(first) + 1, new HistoryCall($"{first.Client} again", first.Call, first.Started));
+                HistoryCall originalCall = EndCall(misled.Actor);
+                _calls.Insert(
+                    _calls.IndexOf(originalCall) + 1, new HistoryCall($"{originalCall.Client} again", originalCall.Call, originalCall.Started));
                 break;
             default:
                 break;

@@ -31,10 +31,10 @@ public static class HistoryFile
         ArgumentNullException.ThrowIfNull(text);
         History history = new();
         string[] lines = text.Split('\n');
-        int first = Array.FindIndex(lines, line => !IsBlankOrComment(line));
-        if (first < 0 || lines[first].Trim() != Header)
+        int headerLineIndex = Array.FindIndex(lines, line => !IsBlankOrComment(line));
+        if (headerLineIndex < 0 || lines[headerLineIndex].Trim() != Header)
             throw new FormatException($"A history file must begin with the line '{Header}'.");
-        for (int i = first + 1; i < lines.Length; i++)
+        for (int i = headerLineIndex + 1; i < lines.Length; i++)
         {
             if (IsBlankOrComment(lines[i]))
                 continue;
@@ -55,23 +55,23 @@ public static class HistoryFile
     private static HistoryEvent Parse(string line)
     {
         string[] parts = line.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries);
-        if (parts.Length < 3 || !long.TryParse(parts[0], CultureInfo.InvariantCulture, out long at))
+        if (parts.Length < 3 || !long.TryParse(parts[0], CultureInfo.InvariantCulture, out long timestamp))
             throw new FormatException($"'{line}' is not a valid event. Expected a time, an actor and a description.");
-        string rest = parts.Length == 4 ? parts[3] : "";
-        string[] words = rest.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        string argumentText = parts.Length == 4 ? parts[3] : "";
+        string[] words = argumentText.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         return (parts[2], words) switch
         {
-            ("call", _) => new CallStarted(at, parts[1], StoreCall.Parse(rest)),
-            ("ok", _) => new CallAnswered(at, parts[1], StoreAnswer.Parse(rest)),
-            ("failed", []) => new CallFailed(at, parts[1], mayHaveHappened: false),
-            ("unknown", []) => new CallFailed(at, parts[1], mayHaveHappened: true),
-            ("misled", []) => new CallMisled(at, parts[1]),
-            ("watch", [var from]) => new WatchStarted(at, parts[1], ParseNumber(from)),
-            ("batch", [var through, ..]) => new WatchDelivered(
-                at, parts[1], ParseNumber(through), [.. words[1..].Select(HistoryChange.Parse)]),
-            ("compacted", [var revision]) => new WatchRefused(at, parts[1], ParseNumber(revision)),
+            ("call", _) => new CallStarted(timestamp, parts[1], StoreCall.Parse(argumentText)),
+            ("ok", _) => new CallAnswered(timestamp, parts[1], StoreAnswer.Parse(argumentText)),
+            ("failed", []) => new CallFailed(timestamp, parts[1], mayHaveHappened: false),
+            ("unknown", []) => new CallFailed(timestamp, parts[1], mayHaveHappened: true),
+            ("misled", []) => new CallMisled(timestamp, parts[1]),
+            ("watch", [var fromRevision]) => new WatchStarted(timestamp, parts[1], ParseNumber(fromRevision)),
+            ("batch", [var throughRevision, ..]) => new WatchDelivered(
+                timestamp, parts[1], ParseNumber(throughRevision), [.. words[1..].Select(HistoryChange.Parse)]),
+            ("compacted", [var revision]) => new WatchRefused(timestamp, parts[1], ParseNumber(revision)),
             ("state", [var revision, var hash, var pairs]) =>
-                new MemberState(at, parts[1], ParseNumber(revision), ParseHash(hash), StoreAnswer.Pairs(pairs)),
+                new MemberState(timestamp, parts[1], ParseNumber(revision), ParseHash(hash), StoreAnswer.Pairs(pairs)),
             _ => throw new FormatException($"'{parts[2]}' with {words.Length} words is not a valid history event."),
         };
     }

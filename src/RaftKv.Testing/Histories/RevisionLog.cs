@@ -16,13 +16,13 @@ public sealed class RevisionLog
     public RevisionLog(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        List<WatchDelivered> delivered = [.. history.Events.OfType<WatchDelivered>().Where(batch => batch.Changes.Count > 0)];
-        if (delivered.Count > 0)
+        List<WatchDelivered> deliveries = [.. history.Events.OfType<WatchDelivered>().Where(batch => batch.Changes.Count > 0)];
+        if (deliveries.Count > 0)
         {
-            _lowestRevision = delivered.Min(batch => batch.Changes.Min(change => change.Revision));
-            _revisions = new DeliveredRevision?[delivered.Max(batch => batch.Changes.Max(change => change.Revision)) - _lowestRevision + 1];
+            _lowestRevision = deliveries.Min(batch => batch.Changes.Min(change => change.Revision));
+            _revisions = new DeliveredRevision?[deliveries.Max(batch => batch.Changes.Max(change => change.Revision)) - _lowestRevision + 1];
         }
-        foreach (WatchDelivered batch in delivered)
+        foreach (WatchDelivered batch in deliveries)
             AddBatch(batch);
         Last = Math.Max(1, _lowestRevision + _revisions.Length - 1);
         First = Last;

@@ -45,8 +45,8 @@ public sealed class StoreCall
         string prefix = IsStale ? "stale " : AtRevision > 0 ? $"@{AtRevision} " : "";
         if (!IsTransaction)
             return prefix + Then[0];
-        string guards = string.Concat(Guards.Select(guard => $"{guard} "));
-        return $"{prefix}txn {guards}? {string.Join(" ; ", Then)} : {string.Join(" ; ", Else)}".TrimEnd();
+        string guardsText = string.Concat(Guards.Select(guard => $"{guard} "));
+        return $"{prefix}txn {guardsText}? {string.Join(" ; ", Then)} : {string.Join(" ; ", Else)}".TrimEnd();
     }
 
     /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
@@ -61,18 +61,18 @@ public sealed class StoreCall
             words = words[1..];
         if (words is not ["txn", ..])
             return new StoreCall { Then = [StoreStep.Parse(words)], IsStale = isStale, AtRevision = atRevision };
-        int questionMark = words.IndexOf("?");
-        int colon = words.IndexOf(":");
-        if (questionMark < 0 || colon < questionMark)
+        int questionMarkIndex = words.IndexOf("?");
+        int colonIndex = words.IndexOf(":");
+        if (questionMarkIndex < 0 || colonIndex < questionMarkIndex)
             throw new FormatException($"'{text}' is not a valid transaction. Expected 'conditions ? then-steps : else-steps'.");
         return new StoreCall
         {
             IsTransaction = true,
             IsStale = isStale,
             AtRevision = atRevision,
-            Guards = [.. words[1..questionMark].ToArray().Select(StoreGuard.Parse)],
-            Then = ParseBranch(words[(questionMark + 1)..colon]),
-            Else = ParseBranch(words[(colon + 1)..]),
+            Guards = [.. words[1..questionMarkIndex].ToArray().Select(StoreGuard.Parse)],
+            Then = ParseBranch(words[(questionMarkIndex + 1)..colonIndex]),
+            Else = ParseBranch(words[(colonIndex + 1)..]),
         };
     }
 

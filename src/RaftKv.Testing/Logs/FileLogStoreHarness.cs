@@ -10,20 +10,20 @@ namespace RaftKv.Testing.Logs;
 internal sealed class FileLogStoreHarness : LogStoreHarness
 {
     private readonly Func<string, ILogStore> _openStore;
-    private readonly string _root;
+    private readonly string _rootPath;
     private Dictionary<string, byte[]> _durableFiles = [];
     private int _bootNumber;
 
     public FileLogStoreHarness(Func<string, ILogStore> open, string parent)
     {
-        (_openStore, _root) = (open, Path.Combine(Path.GetFullPath(parent), $"raftkv-log-{Path.GetRandomFileName()}"));
-        using IStorageDirectory root = OsDirectory.Open(_root);
+        (_openStore, _rootPath) = (open, Path.Combine(Path.GetFullPath(parent), $"raftkv-log-{Path.GetRandomFileName()}"));
+        using IStorageDirectory root = OsDirectory.Open(_rootPath);
         CutsPower = CanDetectDirtyPages(root);
     }
 
     public override bool CutsPower { get; }
 
-    private string Folder => Path.Combine(_root, $"{_bootNumber}");
+    private string Folder => Path.Combine(_rootPath, $"{_bootNumber}");
 
     public override ILogStore Open()
     {
@@ -56,8 +56,8 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
 
     protected override void Dispose(bool disposing)
     {
-        if (Directory.Exists(_root))
-            RetryingFileOperations.DeleteDirectory(_root);
+        if (Directory.Exists(_rootPath))
+            RetryingFileOperations.DeleteDirectory(_rootPath);
         base.Dispose(disposing);
     }
 
@@ -81,15 +81,15 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
         .Select(path => Path.GetRelativePath(Folder, path))
         .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(Folder, name), _durableFiles.GetValueOrDefault(name, [])));
 
-    private byte[] ReadDurableContent(string path, byte[] previous)
+    private byte[] ReadDurableContent(string path, byte[] previousContent)
     {
         using SafeFileHandle file = OsPageCacheInspector.Open(path);
         byte[] content = new byte[RandomAccess.GetLength(file)];
-        for (int offset = 0, read = 1; offset < content.Length && read > 0; offset += read)
-            read = RandomAccess.Read(file, content.AsSpan(offset), offset);
+        for (int offset = 0, bytesRead = 1; offset < content.Length && bytesRead > 0; offset += bytesRead)
+            bytesRead = RandomAccess.Read(file, content.AsSpan(offset), offset);
         if (!CutsPower || !OsPageCacheInspector.HasDirtyPages(file, 0, content.Length))
             return content;
-        int length = Math.Min(previous.Length, content.Length);
+        int length = Math.Min(previousContent.Length, content.Length);
         for (int offset = 0; offset < content.Length; offset += Environment.SystemPageSize)
         {
             Span<byte> page = content.AsSpan(offset, Math.Min(Environment.SystemPageSize, content.Length - offset));
@@ -99,8 +99,8 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
                 continue;
             }
             page.Clear();
-            if (offset < previous.Length)
-                previous.AsSpan(offset, Math.Min(page.Length, previous.Length - offset)).CopyTo(page);
+            if (offset < previousContent.Length)
+                previousContent.AsSpan(offset, Math.Min(page.Length, previousContent.Length - offset)).CopyTo(page);
         }
         return content[..length];
     }

@@ -11,7 +11,7 @@ public static class LogStoreConformance
 {
     private const int FlushStepsMax = 100;
 
-    private static readonly long[] Groups = [0, 1, 1L << 32, 1L << 62, long.MaxValue - 1, long.MaxValue];
+    private static readonly long[] GroupIds = [0, 1, 1L << 32, 1L << 62, long.MaxValue - 1, long.MaxValue];
 
     // Each case returns false if the harness could not simulate everything that the case needs.
     private static readonly SortedList<string, Func<LogStoreModelTester, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
@@ -24,10 +24,10 @@ public static class LogStoreConformance
         ["A_log_goes_on_after_what_was_released_also_beyond_its_end"] = WithoutPowerCuts(TestRelease),
         ["Changes_of_one_flush_take_effect_in_their_order"] = WithoutPowerCuts(TestChangeOrder),
         ["Calls_may_come_from_one_thread_after_another"] = WithoutPowerCuts(TestThreadHandoff),
-        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = WithoutPowerCuts(model => TestUnflushed(model, model.Reopen)),
+        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = WithoutPowerCuts(tester => TestUnflushedChanges(tester, tester.Reopen)),
         ["What_was_flushed_survives_a_power_cut"] = WithPowerCuts(TestDurability),
-        ["What_was_not_flushed_is_gone_after_a_power_cut"] = WithPowerCuts(model => TestUnflushed(model, model.Crash)),
-        ["A_power_cut_within_a_flush_leaves_all_of_it_or_nothing"] = (model, _) => TestAtomicity(model),
+        ["What_was_not_flushed_is_gone_after_a_power_cut"] = WithPowerCuts(tester => TestUnflushedChanges(tester, tester.Crash)),
+        ["A_power_cut_within_a_flush_leaves_all_of_it_or_nothing"] = (tester, _) => TestAtomicity(tester),
         ["Random_changes_and_power_cuts_leave_what_was_flushed"] = WithPowerCuts(TestRandomChanges),
     };
 
@@ -47,12 +47,12 @@ public static class LogStoreConformance
         ArgumentNullException.ThrowIfNull(harness);
         using (harness)
         {
-            if (!Cases.TryGetValue(name, out Func<LogStoreModelTester, LogStoreHarness, bool>? run))
+            if (!Cases.TryGetValue(name, out Func<LogStoreModelTester, LogStoreHarness, bool>? testCase))
                 throw new ArgumentException($"There is no case {name}; use one of the test case names in {nameof(Names)}.", nameof(name));
             try
             {
-                using LogStoreModelTester model = new(harness);
-                return run(model, harness);
+                using LogStoreModelTester tester = new(harness);
+                return testCase(tester, harness);
             }
             catch (Exception e) when (e is not LogStoreFaultException)
             {
@@ -61,121 +61,121 @@ public static class LogStoreConformance
         }
     }
 
-    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithoutPowerCuts(Action<LogStoreModelTester> run) => (model, _) =>
+    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithoutPowerCuts(Action<LogStoreModelTester> testCase) => (tester, _) =>
     {
-        run(model);
+        testCase(tester);
         return true;
     };
 
-    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithPowerCuts(Action<LogStoreModelTester> run) =>
-        (model, harness) => WithoutPowerCuts(run)(model, harness) && harness.CutsPower;
+    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithPowerCuts(Action<LogStoreModelTester> testCase) =>
+        (tester, harness) => WithoutPowerCuts(testCase)(tester, harness) && harness.CutsPower;
 
-    private static void TestHardStates(LogStoreModelTester model)
+    private static void TestHardStates(LogStoreModelTester tester)
     {
-        if (Groups.Any(group => model.Store.ReadHardState(group) is not null))
+        if (GroupIds.Any(groupId => tester.Store.ReadHardState(groupId) is not null))
             throw new LogStoreFaultException("The log store returned a hard state although none was written; it must return null.", null);
-        model.Flush();
+        tester.Flush();
         foreach (int bytes in (int[])[80, 1, 200_000, 79])
         {
-            model.WriteHardState(0, bytes);
-            model.FlushAndCompare();
+            tester.WriteHardState(0, bytes);
+            tester.FlushAndCompare();
         }
-        model.Reopen();
+        tester.Reopen();
     }
 
-    private static void TestEntrySizes(LogStoreModelTester model)
+    private static void TestEntrySizes(LogStoreModelTester tester)
     {
         foreach (int bytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
-            model.Append(0, 1, bytes);
-        model.FlushAndCompare();
+            tester.Append(0, 1, bytes);
+        tester.FlushAndCompare();
         // Compare again. The first comparison overwrote the returned arrays, which detects a store that shares its buffers.
-        model.FlushAndCompare();
-        model.Reopen();
+        tester.FlushAndCompare();
+        tester.Reopen();
     }
 
-    private static void TestRangeReads(LogStoreModelTester model)
+    private static void TestRangeReads(LogStoreModelTester tester)
     {
         // These ranges of indexes detect a store that sorts indexes as text or as little-endian bytes.
-        model.Append(0, 1100, 20);
-        model.Flush();
-        foreach ((long first, long last) in ((long, long)[])[(1, 1), (1100, 1100), (8, 12), (250, 260), (2, 1099)])
+        tester.Append(0, 1100, 20);
+        tester.Flush();
+        foreach ((long firstIndex, long lastIndex) in ((long, long)[])[(1, 1), (1100, 1100), (8, 12), (250, 260), (2, 1099)])
         {
-            model.CompareRange(0, first, last);
-            model.CompareRange(0, first, last, readLimit: 1);
-            model.Append(0, 1);
-            model.Flush();
+            tester.CompareRange(0, firstIndex, lastIndex);
+            tester.CompareRange(0, firstIndex, lastIndex, readLimit: 1);
+            tester.Append(0, 1);
+            tester.Flush();
         }
     }
 
-    private static void TestGroupIsolation(LogStoreModelTester model)
+    private static void TestGroupIsolation(LogStoreModelTester tester)
     {
-        foreach (long group in Groups)
+        foreach (long groupId in GroupIds)
         {
-            model.Append(group, 10);
-            model.WriteHardState(group);
+            tester.Append(groupId, 10);
+            tester.WriteHardState(groupId);
         }
-        model.FlushAndCompare();
-        foreach (long group in Groups)
+        tester.FlushAndCompare();
+        foreach (long groupId in GroupIds)
         {
-            model.Truncate(group, 8);
-            model.Release(group, 2);
-            model.FlushAndCompare();
+            tester.Truncate(groupId, 8);
+            tester.Release(groupId, 2);
+            tester.FlushAndCompare();
         }
-        model.Reopen();
+        tester.Reopen();
     }
 
-    private static void TestTruncation(LogStoreModelTester model)
+    private static void TestTruncation(LogStoreModelTester tester)
     {
-        model.Append(0, 20);
-        model.Flush();
-        foreach (long first in (long[])[20, 11, 1])
+        tester.Append(0, 20);
+        tester.Flush();
+        foreach (long firstIndex in (long[])[20, 11, 1])
         {
-            model.Truncate(0, first);
-            model.Append(0, 1);
-            model.FlushAndCompare();
-            model.Reopen();
-            model.Append(0, 3);
-            model.FlushAndCompare();
+            tester.Truncate(0, firstIndex);
+            tester.Append(0, 1);
+            tester.FlushAndCompare();
+            tester.Reopen();
+            tester.Append(0, 3);
+            tester.FlushAndCompare();
         }
     }
 
-    private static void TestRelease(LogStoreModelTester model)
+    private static void TestRelease(LogStoreModelTester tester)
     {
-        model.Append(0, 20);
-        model.Flush();
-        foreach (long last in (long[])[1, 10, 26, 1000, 1L << 40])
+        tester.Append(0, 20);
+        tester.Flush();
+        foreach (long lastIndex in (long[])[1, 10, 26, 1000, 1L << 40])
         {
-            model.Release(0, last);
-            model.FlushAndCompare();
-            model.Reopen();
-            model.Append(0, 3);
-            model.FlushAndCompare();
+            tester.Release(0, lastIndex);
+            tester.FlushAndCompare();
+            tester.Reopen();
+            tester.Append(0, 3);
+            tester.FlushAndCompare();
         }
-        model.AppendAt(1, 500);
-        model.Release(2, 70);
-        model.Append(2, 1);
-        model.Flush();
-        model.Reopen();
+        tester.AppendAt(1, 500);
+        tester.Release(2, 70);
+        tester.Append(2, 1);
+        tester.Flush();
+        tester.Reopen();
     }
 
-    private static void TestChangeOrder(LogStoreModelTester model)
+    private static void TestChangeOrder(LogStoreModelTester tester)
     {
-        model.Append(0, 10);
-        model.WriteHardState(0);
-        model.Truncate(0, 6);
-        model.Append(0, 2);
-        model.Release(0, 3);
-        model.WriteHardState(0);
-        model.Truncate(0, 7);
-        model.Append(0, 5);
-        model.FlushAndCompare();
-        model.Reopen();
+        tester.Append(0, 10);
+        tester.WriteHardState(0);
+        tester.Truncate(0, 6);
+        tester.Append(0, 2);
+        tester.Release(0, 3);
+        tester.WriteHardState(0);
+        tester.Truncate(0, 7);
+        tester.Append(0, 5);
+        tester.FlushAndCompare();
+        tester.Reopen();
     }
 
-    private static void TestThreadHandoff(LogStoreModelTester model)
+    private static void TestThreadHandoff(LogStoreModelTester tester)
     {
-        foreach (Action step in (Action[])[() => ReplaceLastEntry(model), model.FlushAndCompare, () =>
-            ReplaceLastEntry(model), model.FlushAndCompare, model.Reopen])
+        foreach (Action step in (Action[])[() => ReplaceLastEntry(tester), tester.FlushAndCompare, () =>
+            ReplaceLastEntry(tester), tester.FlushAndCompare, tester.Reopen])
         {
             ExceptionDispatchInfo? failure = null;
             Thread thread = new(() =>
@@ -196,102 +196,102 @@ public static class LogStoreConformance
     }
 
     // Each kind is tested alone. For example, a vote is written without entries, and must be just as durable.
-    private static Action[] EachKindOfChange(LogStoreModelTester model) =>
+    private static Action[] EachKindOfChange(LogStoreModelTester tester) =>
     [
-        () => model.Append(0, 4),
-        () => model.WriteHardState(0),
-        () => model.Truncate(0, model.LastIndex(0)),
-        () => model.Release(0, model.FirstIndex(0)),
-        () => ReplaceLastEntry(model),
-        () => model.Append(0, 3, 1_000_000),
+        () => tester.Append(0, 4),
+        () => tester.WriteHardState(0),
+        () => tester.Truncate(0, tester.LastIndex(0)),
+        () => tester.Release(0, tester.FirstIndex(0)),
+        () => ReplaceLastEntry(tester),
+        () => tester.Append(0, 3, 1_000_000),
     ];
 
-    private static void TestDurability(LogStoreModelTester model)
+    private static void TestDurability(LogStoreModelTester tester)
     {
         for (int round = 0; round < 2; round++)
         {
-            foreach (Action change in EachKindOfChange(model))
+            foreach (Action change in EachKindOfChange(tester))
             {
                 change();
-                model.Flush();
+                tester.Flush();
                 // Flush again, because some stores are durable only on their first flush.
-                model.Append(1, round);
-                model.Flush();
-                model.Crash();
+                tester.Append(1, round);
+                tester.Flush();
+                tester.Crash();
             }
         }
     }
 
-    private static void TestUnflushed(LogStoreModelTester model, Action restart)
+    private static void TestUnflushedChanges(LogStoreModelTester tester, Action restart)
     {
-        foreach (Action change in EachKindOfChange(model))
+        foreach (Action change in EachKindOfChange(tester))
         {
-            ReplaceLastEntry(model);
-            model.Flush();
+            ReplaceLastEntry(tester);
+            tester.Flush();
             change();
             restart();
         }
-        ReplaceLastEntry(model);
-        model.FlushAndCompare();
+        ReplaceLastEntry(tester);
+        tester.FlushAndCompare();
     }
 
-    private static bool TestAtomicity(LogStoreModelTester model)
+    private static bool TestAtomicity(LogStoreModelTester tester)
     {
-        bool wasStopped = false;
-        for (int round = 0; round < 8 && (round == 0 || wasStopped); round++)
+        bool wasFlushInterrupted = false;
+        for (int round = 0; round < 8 && (round == 0 || wasFlushInterrupted); round++)
         {
             bool hasMoreSteps = true;
             for (int step = 0; hasMoreSteps && step < FlushStepsMax; step++)
             {
-                ReplaceLastEntry(model);
-                wasStopped |= hasMoreSteps = model.CrashInFlush(step);
+                ReplaceLastEntry(tester);
+                wasFlushInterrupted |= hasMoreSteps = tester.CrashInFlush(step);
             }
         }
-        return wasStopped;
+        return wasFlushInterrupted;
     }
 
-    private static void TestRandomChanges(LogStoreModelTester model)
+    private static void TestRandomChanges(LogStoreModelTester tester)
     {
         for (int round = 0; round < 120; round++)
         {
-            for (int changes = model.Random.Range(1, 5); changes > 0; changes--)
-                ChangeAtRandom(model, Groups[model.Random.Next(3)]);
-            int choice = model.Random.Next(12);
+            for (int changesLeft = tester.Random.Range(1, 5); changesLeft > 0; changesLeft--)
+                ChangeAtRandom(tester, GroupIds[tester.Random.Next(3)]);
+            int choice = tester.Random.Next(12);
             if (choice > 1)
-                model.FlushAndCompare();
+                tester.FlushAndCompare();
             if (choice is 0 or 2)
-                model.Crash();
+                tester.Crash();
             else if (choice is 1 or 3)
-                model.Reopen();
+                tester.Reopen();
         }
     }
 
     // The changes that a follower makes when a new leader replaces its last entry.
-    private static void ReplaceLastEntry(LogStoreModelTester model)
+    private static void ReplaceLastEntry(LogStoreModelTester tester)
     {
-        if (model.LastIndex(0) >= model.FirstIndex(0))
-            model.Truncate(0, model.LastIndex(0));
-        model.Append(0, 5, 700);
-        model.WriteHardState(0);
-        model.WriteHardState(1);
+        if (tester.LastIndex(0) >= tester.FirstIndex(0))
+            tester.Truncate(0, tester.LastIndex(0));
+        tester.Append(0, 5, 700);
+        tester.WriteHardState(0);
+        tester.WriteHardState(1);
     }
 
-    private static void ChangeAtRandom(LogStoreModelTester model, long group)
+    private static void ChangeAtRandom(LogStoreModelTester tester, long groupId)
     {
-        (long first, long count) = (model.FirstIndex(group), model.LastIndex(group) + 1 - model.FirstIndex(group));
-        switch (model.Random.Next(8))
+        (long firstIndex, long count) = (tester.FirstIndex(groupId), tester.LastIndex(groupId) + 1 - tester.FirstIndex(groupId));
+        switch (tester.Random.Next(8))
         {
             case 0 when count > 0:
-                model.Truncate(group, first + model.Random.Next(count));
+                tester.Truncate(groupId, firstIndex + tester.Random.Next(count));
                 break;
             case 1:
-                model.Release(group, first + model.Random.Next(count + 2));
+                tester.Release(groupId, firstIndex + tester.Random.Next(count + 2));
                 break;
             case 2 or 3:
-                model.WriteHardState(group, model.Random.Range(1, 300));
+                tester.WriteHardState(groupId, tester.Random.Range(1, 300));
                 break;
             default:
-                model.Append(group, model.Random.Range(1, 6), model.Random.Range(1, 3000));
+                tester.Append(groupId, tester.Random.Range(1, 6), tester.Random.Range(1, 3000));
                 break;
         }
     }

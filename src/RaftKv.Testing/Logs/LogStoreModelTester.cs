@@ -15,38 +15,42 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
 
     public ILogStore Store => _store ??= harness.Open();
 
-    public long FirstIndex(long group) => GetGroup(group).FirstIndex;
+    public long FirstIndex(long groupId) => GetGroup(groupId).FirstIndex;
 
-    public long LastIndex(long group) => GetGroup(group).LastIndex;
+    public long LastIndex(long groupId) => GetGroup(groupId).LastIndex;
 
-    public void Append(long group, int count, int bytes = 100)
+    public void Append(long groupId, int count, int sizeBytes = 100)
     {
         for (int i = 0; i < count; i++)
-            AppendAt(group, LastIndex(group) + 1, bytes);
+            AppendAt(groupId, LastIndex(groupId) + 1, sizeBytes);
     }
 
-    public void AppendAt(long group, long index, int bytes = 100)
+    public void AppendAt(long groupId, long index, int sizeBytes = 100)
     {
-        GroupModel before = GetGroup(group);
-        byte[] entry = WithReusedBuffer(bytes, buffer => Store.Append(group, index, buffer));
-        Set(group, before with { FirstIndex = before.Entries.IsEmpty ? index : before.FirstIndex, Entries = before.Entries.Add(entry) });
+        GroupModel groupBefore = GetGroup(groupId);
+        byte[] entry = WithReusedBuffer(sizeBytes, buffer => Store.Append(groupId, index, buffer));
+        SetGroup(groupId, groupBefore with
+        {
+            FirstIndex = groupBefore.Entries.IsEmpty ? index : groupBefore.FirstIndex,
+            Entries = groupBefore.Entries.Add(entry),
+        });
     }
 
-    public void Truncate(long group, long first)
+    public void Truncate(long groupId, long firstIndex)
     {
-        Store.Truncate(group, first);
-        Set(group, GetGroup(group) with { Entries = GetGroup(group).Entries.GetRange(0, (int)(first - FirstIndex(group))) });
+        Store.Truncate(groupId, firstIndex);
+        SetGroup(groupId, GetGroup(groupId) with { Entries = GetGroup(groupId).Entries.GetRange(0, (int)(firstIndex - FirstIndex(groupId))) });
     }
 
-    public void Release(long group, long last)
+    public void Release(long groupId, long lastIndex)
     {
-        Store.Release(group, last);
-        int released = (int)(Math.Min(last, LastIndex(group)) + 1 - FirstIndex(group));
-        Set(group, GetGroup(group) with { FirstIndex = last + 1, Entries = GetGroup(group).Entries.RemoveRange(0, released) });
+        Store.Release(groupId, lastIndex);
+        int releasedCount = (int)(Math.Min(lastIndex, LastIndex(groupId)) + 1 - FirstIndex(groupId));
+        SetGroup(groupId, GetGroup(groupId) with { FirstIndex = lastIndex + 1, Entries = GetGroup(groupId).Entries.RemoveRange(0, releasedCount) });
     }
 
-    public void WriteHardState(long group, int bytes = 80) =>
-        Set(group, GetGroup(group) with { State = WithReusedBuffer(bytes, buffer => Store.WriteHardState(group, buffer)) });
+    public void WriteHardState(long groupId, int sizeBytes = 80) =>
+        SetGroup(groupId, GetGroup(groupId) with { HardState = WithReusedBuffer(sizeBytes, buffer => Store.WriteHardState(groupId, buffer)) });
 
     public void Flush()
     {
@@ -57,13 +61,13 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
     /// <summary>Flushes, and cuts the power at the given step of the flush or after it. Returns false if the flush completed.</summary>
     public bool CrashInFlush(int step)
     {
-        bool wasStopped = harness.Flush(Store, step);
+        bool wasFlushInterrupted = harness.Flush(Store, step);
         CutPower();
-        if (!wasStopped || FindDifference(_currentModel) is null)
+        if (!wasFlushInterrupted || FindDifference(_currentModel) is null)
             _flushedModel = _currentModel;
         RequireFlushedState(
-            wasStopped ? "A power cut within Flush left some of its changes but not all" : "Flush returned before its changes were durable");
-        return wasStopped;
+            wasFlushInterrupted ? "A power cut within Flush left some of its changes but not all" : "Flush returned before its changes were durable");
+        return wasFlushInterrupted;
     }
 
     /// <summary>Cuts the power, and compares the recovered store with the flushed model.</summary>
@@ -89,9 +93,9 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
     }
 
     /// <summary>Compares a range of entries. The reader stops after <c>readLimit</c> entries.</summary>
-    public void CompareRange(long group, long first, long last, int readLimit = int.MaxValue)
+    public void CompareRange(long groupId, long firstIndex, long lastIndex, int readLimit = int.MaxValue)
     {
-        if (FindDifference(group, GetGroup(group), first, last, readLimit) is { } difference)
+        if (FindDifference(groupId, GetGroup(groupId), firstIndex, lastIndex, readLimit) is { } difference)
             throw new LogStoreFaultException($"The store does not return what it was given: {difference}.", null);
     }
 
@@ -101,14 +105,14 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
         store?.Dispose();
     }
 
-    private GroupModel GetGroup(long group) => _currentModel.GetValueOrDefault(group, GroupModel.Empty);
+    private GroupModel GetGroup(long groupId) => _currentModel.GetValueOrDefault(groupId, GroupModel.Empty);
 
-    private void Set(long groupId, GroupModel group) => _currentModel = _currentModel.SetItem(groupId, group);
+    private void SetGroup(long groupId, GroupModel group) => _currentModel = _currentModel.SetItem(groupId, group);
 
     // Clears the buffer after the call, because a node reuses its buffers.
-    private byte[] WithReusedBuffer(int bytes, Action<byte[]> use)
+    private byte[] WithReusedBuffer(int sizeBytes, Action<byte[]> use)
     {
-        byte[] buffer = new byte[bytes];
+        byte[] buffer = new byte[sizeBytes];
         Random.NextBytes(buffer);
         byte[] copy = [.. buffer];
         use(buffer);
@@ -142,7 +146,7 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
         {
             GroupModel group = expected.GetValueOrDefault(groupId, GroupModel.Empty);
             byte[]? state = Store.ReadHardState(groupId);
-            if (state is null != group.State is null || !state.AsSpan().SequenceEqual(group.State))
+            if (state is null != group.HardState is null || !state.AsSpan().SequenceEqual(group.HardState))
                 return $"the hard state of group {groupId} is {(state is null ? "missing" : "different")}";
             state.AsSpan().Clear();
             if (!group.Entries.IsEmpty && FindDifference(groupId, group, group.FirstIndex, group.LastIndex, int.MaxValue) is { } difference)
@@ -151,21 +155,23 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
         return null;
     }
 
-    private string? FindDifference(long groupId, GroupModel group, long first, long last, int readLimit)
+    private string? FindDifference(long groupId, GroupModel group, long firstIndex, long lastIndex, int readLimit)
     {
-        int expectedCount = (int)Math.Min(last - first + 1, readLimit);
+        int expectedCount = (int)Math.Min(lastIndex - firstIndex + 1, readLimit);
         // Read all entries before comparing, to expose reused buffers. Ask for one more, to expose extra entries.
-        byte[][] read = [.. Store.Read(groupId, first, last).Take(Math.Min(expectedCount + 1, readLimit))];
+        byte[][] actualEntries = [.. Store.Read(groupId, firstIndex, lastIndex).Take(Math.Min(expectedCount + 1, readLimit))];
         for (int i = 0; i < expectedCount; i++)
         {
-            if (i == read.Length || !read[i].AsSpan().SequenceEqual(group.Entries[(int)(first - group.FirstIndex) + i]))
-                return $"entry {first + i} of group {groupId} is {(i == read.Length ? "missing" : "different")}";
-            read[i].AsSpan().Clear();
+            if (i == actualEntries.Length || !actualEntries[i].AsSpan().SequenceEqual(group.Entries[(int)(firstIndex - group.FirstIndex) + i]))
+                return $"entry {firstIndex + i} of group {groupId} is {(i == actualEntries.Length ? "missing" : "different")}";
+            actualEntries[i].AsSpan().Clear();
         }
-        return read.Length > expectedCount ? $"reading the entries {first} to {last} of group {groupId} returns more entries than requested" : null;
+        return actualEntries.Length > expectedCount
+            ? $"reading the entries {firstIndex} to {lastIndex} of group {groupId} returns more entries than requested"
+            : null;
     }
 
-    private sealed record GroupModel(long FirstIndex, ImmutableList<byte[]> Entries, byte[]? State)
+    private sealed record GroupModel(long FirstIndex, ImmutableList<byte[]> Entries, byte[]? HardState)
     {
         public static GroupModel Empty { get; } = new(1, [], null);
 

@@ -23,8 +23,9 @@ internal static partial class OsPageCacheInspector
     public static bool HasDirtyPages(SafeFileHandle file, long offset, long bytes)
     {
         // The fields of struct cachestat: cached, dirty, writeback, evicted and recently evicted.
-        Span<long> pages = stackalloc long[5];
-        return OperatingSystem.IsLinux() && SystemCall(CacheStatSyscallNumber, file, [offset, bytes], pages, 0) == 0 && pages[1] + pages[2] > 0;
+        Span<long> pageCounts = stackalloc long[5];
+        return OperatingSystem.IsLinux() && SystemCall(CacheStatSyscallNumber, file, [offset, bytes], pageCounts, 0) == 0
+            && pageCounts[1] + pageCounts[2] > 0;
     }
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]

@@ -9,29 +9,29 @@ namespace RaftKv.Testing.Logs;
 internal sealed class SimulatedLogStoreHarness(Func<IStorageDirectory, ILogStore> open) : LogStoreHarness
 {
     private SimulatedDisk _disk = new(new SplittableRandom(1));
-    private long _operationsAtFlush = -1;
+    private long _operationCountAtFlush = -1;
 
     public override ILogStore Open() => open(_disk.Root);
 
     // A crash directly after a flush drops all unflushed data. Keeping some at random could hide a missing flush.
     public override void Crash()
     {
-        SimulatedDisk crashed = _disk;
-        if (_disk.Operations == _operationsAtFlush)
+        SimulatedDisk crashedDisk = _disk;
+        if (_disk.Operations == _operationCountAtFlush)
             _disk = _disk.CopyFlushed();
-        _operationsAtFlush = -1;
-        crashed.Crash();
+        _operationCountAtFlush = -1;
+        crashedDisk.Crash();
     }
 
     public override bool Flush(ILogStore store, int? stopAt)
     {
-        long crashOperation = _disk.Operations + 1 + stopAt ?? -1;
-        _disk.Faults = operation => operation.Number == crashOperation ? DiskFault.Crash : DiskFault.None;
+        long crashOperationNumber = _disk.Operations + 1 + stopAt ?? -1;
+        _disk.Faults = operation => operation.Number == crashOperationNumber ? DiskFault.Crash : DiskFault.None;
         try
         {
             // If Flush returns, the store has promised durability, even if the disk has failed.
             store.Flush();
-            _operationsAtFlush = _disk.Operations;
+            _operationCountAtFlush = _disk.Operations;
             return false;
         }
         catch (Exception) when (_disk.IsOff)

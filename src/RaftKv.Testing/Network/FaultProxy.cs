@@ -13,10 +13,10 @@ public sealed class FaultProxy : IAsyncDisposable
     private const int ChunkBytes = 16 * 1024;
 
     private readonly EndPoint _target;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly SplittableRandom _random;
     private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly Lock _lock = new();
     private readonly List<Socket> _openSockets = [];
     private readonly List<Task> _tasks = [];
@@ -32,12 +32,12 @@ public sealed class FaultProxy : IAsyncDisposable
     public FaultProxy(EndPoint target, ulong seed, TimeProvider? time = null)
     {
         _target = target;
-        _time = time ?? TimeProvider.System;
+        _timeProvider = time ?? TimeProvider.System;
         _random = new SplittableRandom(seed);
         _listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         _listener.Listen();
         EndPoint = (IPEndPoint)_listener.LocalEndPoint!;
-        Run(AcceptAsync);
+        StartBackgroundTask(AcceptAsync);
     }
 
     /// <summary>Where to connect instead of the target.</summary>
@@ -53,13 +53,13 @@ public sealed class FaultProxy : IAsyncDisposable
         }
         set
         {
-            TaskCompletionSource changed;
+            TaskCompletionSource faultsChangedSignal;
             lock (_lock)
             {
                 _faults = value;
-                (changed, _faultsChanged) = (_faultsChanged, NewSignal());
+                (faultsChangedSignal, _faultsChanged) = (_faultsChanged, NewSignal());
             }
-            changed.SetResult();
+            faultsChangedSignal.SetResult();
         }
     }
 
@@ -83,19 +83,19 @@ public sealed class FaultProxy : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _stopSource.CancelAsync().ConfigureAwait(false);
         _listener.Dispose();
         Break();
         Task[] tasks;
         lock (_lock)
             tasks = [.. _tasks];
         await Task.WhenAll(tasks).ConfigureAwait(false);
-        _stopping.Dispose();
+        _stopSource.Dispose();
     }
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private void Run(Func<Task> work)
+    private void StartBackgroundTask(Func<Task> work)
     {
         lock (_lock)
         {
@@ -118,8 +118,8 @@ public sealed class FaultProxy : IAsyncDisposable
     {
         while (true)
         {
-            Socket client = await _listener.AcceptAsync(_stopping.Token).ConfigureAwait(false);
-            Run(() => ConnectAsync(client));
+            Socket client = await _listener.AcceptAsync(_stopSource.Token).ConfigureAwait(false);
+            StartBackgroundTask(() => ConnectAsync(client));
         }
     }
 
@@ -131,11 +131,11 @@ public sealed class FaultProxy : IAsyncDisposable
             _openSockets.AddRange([client, upstream]);
         try
         {
-            await upstream.ConnectAsync(_target, _stopping.Token).ConfigureAwait(false);
-            Task toTarget = ForwardAsync(client, upstream, static faults => faults.StallsThere);
-            Task fromTarget = ForwardAsync(upstream, client, static faults => faults.StallsBack);
+            await upstream.ConnectAsync(_target, _stopSource.Token).ConfigureAwait(false);
+            Task upstreamTask = ForwardAsync(client, upstream, static faults => faults.StallsThere);
+            Task downstreamTask = ForwardAsync(upstream, client, static faults => faults.StallsBack);
             // When either direction ends, both sockets are closed.
-            await (await Task.WhenAny(toTarget, fromTarget).ConfigureAwait(false)).ConfigureAwait(false);
+            await (await Task.WhenAny(upstreamTask, downstreamTask).ConfigureAwait(false)).ConfigureAwait(false);
         }
         finally
         {
@@ -151,17 +151,18 @@ public sealed class FaultProxy : IAsyncDisposable
             byte[] chunk = new byte[ChunkBytes];
             while (true)
             {
-                int count = await from.ReceiveAsync(chunk, SocketFlags.None, _stopping.Token).ConfigureAwait(false);
+                int count = await from.ReceiveAsync(chunk, SocketFlags.None, _stopSource.Token).ConfigureAwait(false);
                 if (count == 0)
                     return;
                 ProxyFaults faults = await WaitWhileStalledAsync(isStalled).ConfigureAwait(false);
                 if (faults.Delay > TimeSpan.Zero)
-                    await Task.Delay(faults.Delay, _time, _stopping.Token).ConfigureAwait(false);
+                    await Task.Delay(faults.Delay, _timeProvider, _stopSource.Token).ConfigureAwait(false);
                 if (CorruptOrDrop(chunk.AsSpan(0, count), faults))
                     continue;
                 Interlocked.Add(ref _forwardedBytes, count);
-                for (int sent = 0; sent < count;)
-                    sent += await to.SendAsync(chunk.AsMemory(sent, count - sent), SocketFlags.None, _stopping.Token).ConfigureAwait(false);
+                for (int sentBytes = 0; sentBytes < count;)
+                    sentBytes += await to.SendAsync(
+                        chunk.AsMemory(sentBytes, count - sentBytes), SocketFlags.None, _stopSource.Token).ConfigureAwait(false);
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException or OperationCanceledException)
@@ -175,12 +176,12 @@ public sealed class FaultProxy : IAsyncDisposable
         while (true)
         {
             ProxyFaults faults;
-            Task changed;
+            Task faultsChangedTask;
             lock (_lock)
-                (faults, changed) = (_faults, _faultsChanged.Task);
+                (faults, faultsChangedTask) = (_faults, _faultsChanged.Task);
             if (!isStalled(faults))
                 return faults;
-            await changed.WaitAsync(_stopping.Token).ConfigureAwait(false);
+            await faultsChangedTask.WaitAsync(_stopSource.Token).ConfigureAwait(false);
         }
     }
 

@@ -12,7 +12,7 @@ namespace RaftKv.Testing.Scenarios;
 /// healed, and they must converge within a bounded virtual time.
 /// </summary>
 internal sealed class LivenessChecker(
-    ScenarioRunner run, Scenario scenario, Workload workload, FaultTracker faultTracker, FaultInjector faults, SplittableRandom random)
+    ScenarioRunner runner, Scenario scenario, Workload workload, FaultTracker faultTracker, FaultInjector faults, SplittableRandom random)
 {
     private const long ProgressTimeoutMicros = 60_000_000;
     private const long WriteIntervalMicros = 2_000_000;
@@ -23,31 +23,31 @@ internal sealed class LivenessChecker(
     /// <summary>Heals a quorum and then all members, and requires progress and convergence.</summary>
     public void Verify()
     {
-        run.Cluster.AreExtraGroupsEnding = true;
-        run.Cluster.Network.Heal();
-        run.Cluster.Network.Bandwidth.RemoveLimits();
-        run.Cluster.Network.Faults = Network.NetworkFaults.None;
+        runner.Cluster.AreExtraGroupsEnding = true;
+        runner.Cluster.Network.Heal();
+        runner.Cluster.Network.BandwidthLimiter.RemoveLimits();
+        runner.Cluster.Network.Faults = Network.NetworkFaults.None;
         // Skip the first phase during a membership change, because the quorum is unclear. With a witness, not every quorum has the data.
-        if (!faultTracker.IsMembershipChanging && !run.Cluster.Nodes.Any(node => node.IsWitness) && ChooseQuorum() is { } quorum)
+        if (!faultTracker.IsMembershipChanging && !runner.Cluster.Nodes.Any(node => node.IsWitness) && ChooseQuorum() is { } quorum)
         {
             faultTracker.ProtectedQuorum = [.. quorum.Select(node => node.Id)];
-            foreach (SimulatedNode node in run.Cluster.Nodes)
+            foreach (SimulatedNode node in runner.Cluster.Nodes)
             {
                 if (quorum.Contains(node))
                     faults.Heal(node);
                 else
                     node.Pause();
             }
-            run.Cluster.TraceLine?.Invoke($"{run.Cluster.NowMicros,10} healed {string.Join(' ', quorum.Select(node => node.Id))}");
+            runner.Cluster.TraceLine?.Invoke($"{runner.Cluster.NowMicros,10} healed {string.Join(' ', quorum.Select(node => node.Id))}");
             RequireProgress(quorum, () => quorum, () => quorum.Select(workload.Fingerprint).Distinct().Count() == 1, "a healthy quorum");
             faultTracker.ProtectedQuorum = [];
         }
-        foreach (SimulatedNode node in run.Cluster.Nodes)
+        foreach (SimulatedNode node in runner.Cluster.Nodes)
             faults.Heal(node);
-        run.Cluster.TraceLine?.Invoke($"{run.Cluster.NowMicros,10} healed all");
-        _ = run.FailRunOnErrorAsync(KeepWritingAsync());
+        runner.Cluster.TraceLine?.Invoke($"{runner.Cluster.NowMicros,10} healed all");
+        _ = runner.FailRunOnErrorAsync(KeepWritingAsync());
         RequireProgress(
-            run.Cluster.Nodes, MembersRequiredToServe, () => IsSettled() && workload.IsSettled() && Fingerprints().Distinct().Count() == 1,
+            runner.Cluster.Nodes, MembersRequiredToServe, () => IsSettled() && workload.IsSettled() && Fingerprints().Distinct().Count() == 1,
             "a healthy cluster");
     }
 
@@ -57,8 +57,8 @@ internal sealed class LivenessChecker(
     {
         while (true)
         {
-            await run.DelayAsync(WriteIntervalMicros).ConfigureAwait(false);
-            if (faultTracker.IsAnyDiverged && run.Cluster.Leader is { IsWorking: true } leader)
+            await runner.DelayAsync(WriteIntervalMicros).ConfigureAwait(false);
+            if (faultTracker.IsAnyDiverged && runner.Cluster.Leader is { IsWorking: true } leader)
                 await workload.WriteAsync(leader).ConfigureAwait(false);
             if (scenario.HoldsFormat)
                 faults.ActivateFormat();
@@ -67,17 +67,17 @@ internal sealed class LivenessChecker(
 
     // The members that must serve in the end: all except the damaged ones whose disks could not be replaced.
     private List<SimulatedNode> MembersRequiredToServe() =>
-        [.. run.Cluster.Nodes.Where(
-            node => faultTracker.IsMember(node.Id) && !node.IsWitness && (!run.IsDamaged(node) || faultTracker.IsDiskReplaced(node.Id)))];
+        [.. runner.Cluster.Nodes.Where(
+            node => faultTracker.IsMember(node.Id) && !node.IsWitness && (!runner.IsDamaged(node) || faultTracker.IsDiskReplaced(node.Id)))];
 
     // Whether the membership is settled, all new disks are admitted, all removed members have stopped, the newest format is active, and all members
     // know the cluster's identity.
     private bool IsSettled() => !faultTracker.IsMembershipChanging && !faultTracker.MembersAwaitingReadmission.Any(faultTracker.IsMember)
-        && run.Cluster.Nodes.All(node => !node.IsWorking || faultTracker.IsMember(node.Id))
-        && run.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.IsDone))
-        && (IsAnyMemberDown() || run.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.ProcessFormats.Max))
+        && runner.Cluster.Nodes.All(node => !node.IsWorking || faultTracker.IsMember(node.Id))
+        && runner.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.IsDone))
+        && (IsAnyMemberDown() || runner.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.ProcessFormats.Max))
         && (IsAnyMemberDown()
-            || AgreeOnIdentity([.. run.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
+            || AgreeOnIdentity([.. runner.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
 
     private static bool AgreeOnIdentity(Configuration[] configurations) => Array.TrueForAll(configurations, configuration =>
         configuration.Identity == configurations[0].Identity
@@ -85,15 +85,16 @@ internal sealed class LivenessChecker(
 
     // Whether the members compare their states. While a member is down, the format that enables this may not be active.
     private bool AreStatesCompared() =>
-        !IsAnyMemberDown() || (run.Cluster.Leader?.Driver is { } leader && SimulatedBuilds.ComparesStates(leader.ActiveFormat.Library));
+        !IsAnyMemberDown() || (runner.Cluster.Leader?.Driver is { } leader && SimulatedBuilds.ComparesStates(leader.ActiveFormat.Library));
 
     // A member may stay down if its disk is damaged and cannot be replaced. Its formats are then unknown, which blocks newer formats.
-    private bool IsAnyMemberDown() => run.Cluster.Nodes.Any(node => !node.IsWorking && faultTracker.IsMember(node.Id));
+    private bool IsAnyMemberDown() => runner.Cluster.Nodes.Any(node => !node.IsWorking && faultTracker.IsMember(node.Id));
 
     // Returns the fingerprints that must be equal. A damaged member may have stopped, but a working one must match the others.
     private IEnumerable<string> Fingerprints()
     {
-        foreach (SimulatedNode node in run.Cluster.Nodes.Where(node => node.IsWorking && (!faultTracker.IsDiverged(node.Id) || AreStatesCompared())))
+        foreach (SimulatedNode node in runner.Cluster.Nodes.Where(
+            node => node.IsWorking && (!faultTracker.IsDiverged(node.Id) || AreStatesCompared())))
         {
             if (!node.IsWitness && Fingerprint(node) is { } fingerprint)
                 yield return fingerprint;
@@ -107,7 +108,7 @@ internal sealed class LivenessChecker(
         {
             return workload.Fingerprint(node);
         }
-        catch (StorageException) when (run.IsDamaged(node))
+        catch (StorageException) when (runner.IsDamaged(node))
         {
             return null;
         }
@@ -116,7 +117,7 @@ internal sealed class LivenessChecker(
     // Chooses a minimal quorum of undamaged voters.
     private List<SimulatedNode> ChooseQuorum()
     {
-        List<SimulatedNode> intactVoters = [.. run.Cluster.Nodes.Where(node => faultTracker.IsVoter(node.Id) && !run.IsDamaged(node))];
+        List<SimulatedNode> intactVoters = [.. runner.Cluster.Nodes.Where(node => faultTracker.IsVoter(node.Id) && !runner.IsDamaged(node))];
         while (intactVoters.Count > (faultTracker.VoterCount / 2) + 1)
             intactVoters.RemoveAt(random.Next(intactVoters.Count));
         return intactVoters;
@@ -124,28 +125,28 @@ internal sealed class LivenessChecker(
 
     private void RequireProgress(IReadOnlyList<SimulatedNode> probedNodes, Func<List<SimulatedNode>> nodes, Func<bool> isDone, string subject)
     {
-        long deadline = run.Cluster.NowMicros + ProgressTimeoutMicros;
+        long deadline = runner.Cluster.NowMicros + ProgressTimeoutMicros;
         SortedSet<NodeId> respondingMembers = [];
         foreach (SimulatedNode node in probedNodes.Where(node => !node.IsWitness))
-            _ = run.FailRunOnErrorAsync(ProbeAsync(node, respondingMembers, deadline));
+            _ = runner.FailRunOnErrorAsync(ProbeAsync(node, respondingMembers, deadline));
         while (!nodes().TrueForAll(node => respondingMembers.Contains(node.Id)) || !isDone())
         {
             if (workload.IsFinishing)
-                deadline = run.Cluster.NowMicros + ProgressTimeoutMicros;
-            if (run.Cluster.NowMicros > deadline)
+                deadline = runner.Cluster.NowMicros + ProgressTimeoutMicros;
+            if (runner.Cluster.NowMicros > deadline)
             {
-                string states = string.Join(", ", run.Cluster.Nodes.Select(node => $"{node.Id}: {DescribeNode(node)}"));
+                string nodeDescriptions = string.Join(", ", runner.Cluster.Nodes.Select(node => $"{node.Id}: {DescribeNode(node)}"));
                 throw new SimulationException($"Seed {scenario.Seed}: {subject} makes no progress within {ProgressTimeoutMicros / 1_000_000} s of "
                     + $"virtual time. Members that served a request: [{string.Join(' ', respondingMembers)}]. "
                     + $"{(faultTracker.IsMembershipChanging ? "A membership change is in progress. " : "")}"
-                    + $"{(workload.WaitingFor is { } awaited ? $"The workload is waiting for {awaited}. " : "")}Leader's configuration: "
-                    + $"{run.Cluster.Leader?.Driver?.Status.Configuration}. Injected damage: {faultTracker.Description}. Status of each member: "
-                    + $"{states}");
+                    + $"{(workload.AwaitedCondition is { } awaitedCondition ? $"The workload is waiting for {awaitedCondition}. " : "")}Leader's "
+                    + $"configuration: {runner.Cluster.Leader?.Driver?.Status.Configuration}. Injected damage: {faultTracker.Description}. "
+                    + $"Status of each member: {nodeDescriptions}");
             }
-            run.AdvanceTime(ScenarioRunner.PollMicros);
-            foreach (SimulatedNode node in run.Cluster.Nodes)
+            runner.AdvanceTime(ScenarioRunner.PollMicros);
+            foreach (SimulatedNode node in runner.Cluster.Nodes)
                 Supervise(node);
-            if (run.Cluster.NowMicros > deadline - (ProgressTimeoutMicros / 2))
+            if (runner.Cluster.NowMicros > deadline - (ProgressTimeoutMicros / 2))
                 ClearHarmlessDivergence();
         }
     }
@@ -154,8 +155,8 @@ internal sealed class LivenessChecker(
     // that of an undamaged member.
     private void ClearHarmlessDivergence()
     {
-        HashSet<string?> intactFingerprints = [.. run.Cluster.Nodes.Where(node => node.IsWorking && !run.IsDamaged(node)).Select(Fingerprint)];
-        foreach (SimulatedNode node in run.Cluster.Nodes)
+        HashSet<string?> intactFingerprints = [.. runner.Cluster.Nodes.Where(node => node.IsWorking && !runner.IsDamaged(node)).Select(Fingerprint)];
+        foreach (SimulatedNode node in runner.Cluster.Nodes)
         {
             if (node.IsWorking && faultTracker.IsDiverged(node.Id) && Fingerprint(node) is { } fingerprint
                 && intactFingerprints.Contains(fingerprint))
@@ -164,7 +165,7 @@ internal sealed class LivenessChecker(
     }
 
     // Acts as the supervisor. It restarts a member that stops late because of a request from before the healing. It replaces the disk of a damaged
-    // member that keeps stopping. It shuts down a non-member that cannot learn of its removal by itself.
+    // member that keeps stopping. It shuts down a non-member that has no way to learn of its removal.
     private void Supervise(SimulatedNode node)
     {
         if (node.IsPaused)
@@ -172,17 +173,17 @@ internal sealed class LivenessChecker(
         if (!faultTracker.IsMembershipChanging && !faultTracker.IsMember(node.Id))
         {
             if (!node.IsWorking || !CanLearnOfRemoval(node))
-                run.ShutDown(node);
+                runner.ShutDown(node);
             return;
         }
         if (node.IsWorking)
         {
-            if (run.IsDamaged(node) && Fingerprint(node) is null)
+            if (runner.IsDamaged(node) && Fingerprint(node) is null)
                 faults.TryReplaceDisk(node);
             return;
         }
-        int starts = _damagedMemberRestarts[node.Id] = _damagedMemberRestarts.GetValueOrDefault(node.Id) + (run.IsDamaged(node) ? 1 : 0);
-        if (starts <= DamagedMemberRestartsMax)
+        int restartCount = _damagedMemberRestarts[node.Id] = _damagedMemberRestarts.GetValueOrDefault(node.Id) + (runner.IsDamaged(node) ? 1 : 0);
+        if (restartCount <= DamagedMemberRestartsMax)
             faults.Heal(node);
         else if (faults.TryReplaceDisk(node))
             _damagedMemberRestarts.Remove(node.Id);
@@ -200,18 +201,18 @@ internal sealed class LivenessChecker(
     // member.
     private bool CanLearnOfRemoval(SimulatedNode node) => faultTracker.WasRemovalRequested(node.Id) && node.Driver!.Status.Commit > LogIndex.Zero
         && (!(faultTracker.HasLostDisk(node.Id) || node.InstalledSnapshotAsNonMember) || node.Driver!.Status.Configuration.IsMember(node.Id))
-        && node.Driver!.Status.Configuration.Members().Any(member => faultTracker.IsMember(member) && run.Cluster.Node(member).IsWorking);
+        && node.Driver!.Status.Configuration.Members().Any(member => faultTracker.IsMember(member) && runner.Cluster.Node(member).IsWorking);
 
     private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> respondingMembers, long deadline)
     {
-        while (run.Cluster.NowMicros < deadline)
+        while (runner.Cluster.NowMicros < deadline)
         {
             if (node.IsWorking && await workload.ProbeAsync(node).ConfigureAwait(false))
             {
                 respondingMembers.Add(node.Id);
                 return;
             }
-            await run.DelayAsync(ScenarioRunner.PollMicros).ConfigureAwait(false);
+            await runner.DelayAsync(ScenarioRunner.PollMicros).ConfigureAwait(false);
         }
     }
 }

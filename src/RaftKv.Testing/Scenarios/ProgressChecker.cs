@@ -11,7 +11,7 @@ namespace RaftKv.Testing.Scenarios;
 /// continue.
 /// </summary>
 /// <remarks>A member counts as faulty from the first fault other than slow flushes or limited bandwidth. Its requests need not complete.</remarks>
-internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Workload workload)
+internal sealed class ProgressChecker(ScenarioRunner runner, Scenario scenario, Workload workload)
 {
     private const long RequestIntervalMicros = 700_000;
 
@@ -34,16 +34,16 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
     // open during the action "hold", or until a slow transfer is canceled after about two election timeouts.
     private const long OpenViewBytesMax = 512 * 1024;
 
-    private readonly SimulatedCluster _cluster = run.Cluster;
+    private readonly SimulatedCluster _cluster = runner.Cluster;
     private readonly SortedSet<NodeId> _faultyMembers = [];
     private readonly SortedSet<NodeId> _membersWithOpenView = [];
     private readonly SortedDictionary<NodeId, Term> _terms = [];
 
     // The start time of each client's pending request.
-    private readonly SortedDictionary<NodeId, long> _waitingSince = [];
+    private readonly SortedDictionary<NodeId, long> _waitStartMicros = [];
     private readonly SortedDictionary<NodeId, (long FoundAt, Func<bool> IsRepaired)> _unrepairedDamage = [];
     private (SimulatedNode Node, Term Term)? _stableLeader;
-    private long _leaderSlowSince;
+    private long _leaderSlowSinceMicros;
     private bool _hasSlowSnapshotTransfer;
     private int _activeClientCount;
     private bool _isEnding;
@@ -57,7 +57,7 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
     public void Begin()
     {
         foreach (SimulatedNode node in _cluster.Nodes)
-            _ = run.FailRunOnErrorAsync(RunClientAsync(node));
+            _ = runner.FailRunOnErrorAsync(RunClientAsync(node));
     }
 
     /// <summary>Records which members a fault affects, and whether the fault slows a snapshot transfer.</summary>
@@ -92,7 +92,7 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
         _isEnding = _cluster.AreExtraGroupsEnding = true;
         while (_activeClientCount > 0 || _unrepairedDamage.Count > 0 || HealthyExtraGroups().Any(static extra => !extra.Group.IsDone))
         {
-            run.AdvanceTime(ScenarioRunner.PollMicros);
+            runner.AdvanceTime(ScenarioRunner.PollMicros);
             Check();
         }
     }
@@ -115,13 +115,13 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
     private async Task RunClientAsync(SimulatedNode node)
     {
         _activeClientCount++;
-        for (bool isLast = false; !isLast && !_faultyMembers.Contains(node.Id);)
+        for (bool isLastRequest = false; !isLastRequest && !_faultyMembers.Contains(node.Id);)
         {
-            await run.DelayAsync(RequestIntervalMicros).ConfigureAwait(false);
-            (isLast, _waitingSince[node.Id]) = (_isEnding, _cluster.NowMicros);
+            await runner.DelayAsync(RequestIntervalMicros).ConfigureAwait(false);
+            (isLastRequest, _waitStartMicros[node.Id]) = (_isEnding, _cluster.NowMicros);
             while (!_faultyMembers.Contains(node.Id) && !await workload.ProbeAsync(node).ConfigureAwait(false))
-                await run.DelayAsync(ScenarioRunner.PollMicros).ConfigureAwait(false);
-            _waitingSince.Remove(node.Id);
+                await runner.DelayAsync(ScenarioRunner.PollMicros).ConfigureAwait(false);
+            _waitStartMicros.Remove(node.Id);
         }
         _activeClientCount--;
     }
@@ -135,14 +135,15 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
         foreach ((NodeId member, ExtraRaftGroup group) in HealthyExtraGroups())
         {
             if (_cluster.NowMicros - group.WaitingSinceMicros > RequestTimeoutMicros)
-                throw Violation($"a write to group {group.Id} at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
+                throw CreateViolation(
+                    $"a write to group {group.Id} at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
         }
-        foreach ((NodeId member, long since) in _waitingSince)
+        foreach ((NodeId member, long waitStartMicros) in _waitStartMicros)
         {
-            if (_cluster.NowMicros - since <= RequestTimeoutMicros)
+            if (_cluster.NowMicros - waitStartMicros <= RequestTimeoutMicros)
                 continue;
             if (!_faultyMembers.Contains(member))
-                throw Violation($"a request at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
+                throw CreateViolation($"a request at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
             // Crash the faulty member, because a request to a paused process ends only with the process.
             _cluster.Node(member).Crash();
             return;
@@ -161,13 +162,15 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
                 || _faultyMembers.Any(member => HasDeposedLeader(member, leader, term)))
                 _stableLeader = null;
             else if (leader.Driver!.Role != Role.Leader || leader.Driver.Term != term)
-                throw Violation($"member {leader.Id} has lost its leadership of term {term}, although no other member was better suited to lead");
+                throw CreateViolation(
+                    $"member {leader.Id} has lost its leadership of term {term}, although no other member was better suited to lead");
         }
-        else if (_cluster.Leader is { IsWorking: true, Driver: { } driver } elected && _terms.Values.All(memberTerm => memberTerm <= driver.Term)
-            && !_faultyMembers.Contains(elected.Id) && !IsSlowerThanQuorum(elected)
+        else if (_cluster.Leader is { IsWorking: true, Driver: { } driver } electedLeader
+            && _terms.Values.All(memberTerm => memberTerm <= driver.Term)
+            && !_faultyMembers.Contains(electedLeader.Id) && !IsSlowerThanQuorum(electedLeader)
             && driver.Status.Peers.All(peer => peer.Match > LogIndex.Zero || _faultyMembers.Contains(peer.Peer)))
         {
-            _stableLeader = (elected, driver.Term);
+            _stableLeader = (electedLeader, driver.Term);
         }
     }
 
@@ -178,9 +181,9 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
     private void CheckSlowLeaderIsReplaced()
     {
         if (_cluster.Leader is not { IsWorking: true, IsPaused: false } leader || !IsSlowerThanQuorum(leader, healthyOnly: true))
-            _leaderSlowSince = _cluster.NowMicros;
-        else if (_cluster.NowMicros - _leaderSlowSince > LeaderTransferMicrosMax)
-            throw Violation($"member {leader.Id} keeps leading with a slow disk, although a quorum has fast disks");
+            _leaderSlowSinceMicros = _cluster.NowMicros;
+        else if (_cluster.NowMicros - _leaderSlowSinceMicros > LeaderTransferMicrosMax)
+            throw CreateViolation($"member {leader.Id} keeps leading with a slow disk, although a quorum has fast disks");
     }
 
     private bool IsSlowerThanQuorum(SimulatedNode leader, bool healthyOnly = false) =>
@@ -190,16 +193,16 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
 
     private void CheckDamage()
     {
-        foreach ((NodeId member, (long foundAt, Func<bool> isRepaired)) in _unrepairedDamage.ToArray())
+        foreach ((NodeId member, (long foundAtMicros, Func<bool> isRepaired)) in _unrepairedDamage.ToArray())
         {
             SimulatedNode node = _cluster.Node(member);
-            long micros = _cluster.NowMicros - foundAt;
+            long unrepairedMicros = _cluster.NowMicros - foundAtMicros;
             if (node.IsWorking && isRepaired())
                 _unrepairedDamage.Remove(member);
-            else if (micros > DamageReportMicrosMax && node is { IsWorking: true, Driver.NotReadyReason: null })
-                throw Violation($"member {member} is ready, although a reader has found damage in its state");
-            else if (micros > 2 * RequestTimeoutMicros)
-                throw Violation($"the damaged state of member {member} was not rebuilt within {2 * RequestTimeoutMicros / 1_000_000} s");
+            else if (unrepairedMicros > DamageReportMicrosMax && node is { IsWorking: true, Driver.NotReadyReason: null })
+                throw CreateViolation($"member {member} is ready, although a reader has found damage in its state");
+            else if (unrepairedMicros > 2 * RequestTimeoutMicros)
+                throw CreateViolation($"the damaged state of member {member} was not rebuilt within {2 * RequestTimeoutMicros / 1_000_000} s");
         }
     }
 
@@ -216,13 +219,13 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
         foreach (SimulatedNode node in _cluster.Nodes.Take(VoterCount).Where(node => !_faultyMembers.Contains(node.Id)))
         {
             if (!node.HasLogStore && node.Disk.FileBytesWithPrefix("wal/") is var logBytes && logBytes > logBytesMax)
-                throw Violation($"the log of member {node.Id} has {logBytes} bytes, but its bound is {logBytesMax}");
+                throw CreateViolation($"the log of member {node.Id} has {logBytes} bytes, but its bound is {logBytesMax}");
             long storeBytesMax = StoreBytesMax + (_hasSlowSnapshotTransfer || _membersWithOpenView.Contains(node.Id) ? OpenViewBytesMax : 0);
             if (node.Disk.FileBytesWithPrefix("store/store.db") is var storeBytes && storeBytes > storeBytesMax)
-                throw Violation($"the store of member {node.Id} has {storeBytes} bytes, but its bound is {storeBytesMax}");
+                throw CreateViolation($"the store of member {node.Id} has {storeBytes} bytes, but its bound is {storeBytesMax}");
         }
     }
 
-    private SimulationException Violation(string description) =>
+    private SimulationException CreateViolation(string description) =>
         new($"Seed {scenario.Seed}, {_cluster.NowMicros} us: Progress is violated: {description}.");
 }

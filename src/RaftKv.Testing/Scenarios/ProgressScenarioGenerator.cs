@@ -49,12 +49,12 @@ internal sealed class ProgressScenarioGenerator
 
     private Scenario Build(ulong seed, Workload workload)
     {
-        Scenario faultFree = workload.ExtendScenario(ScenarioGenerator.Generate(seed, workload, new SwarmOptions
+        Scenario faultFreeScenario = workload.ExtendScenario(ScenarioGenerator.Generate(seed, workload, new SwarmOptions
         {
             Members = _memberCount,
             RunMicros = _runMicros,
             ActionsPerSecond = 1 + (3 * _random.NextDouble()),
-            Build = SimulatedBuilds.First + _random.Next(SimulatedBuilds.Last),
+            Build = SimulatedBuilds.FirstBuild + _random.Next(SimulatedBuilds.LastBuild),
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
             FaultsPerSecond = new Dictionary<string, double>(),
         }));
@@ -68,8 +68,8 @@ internal sealed class ProgressScenarioGenerator
             AddFault(1 + _random.Next(_memberCount));
         }
         // Leave out the workload's own faults, because they could hit a second member and take the quorum.
-        IEnumerable<ScenarioStep> steps = faultFree.Steps.Where(step => step.IsAction).Concat(_steps);
-        Scenario scenario = faultFree.With([.. steps.Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
+        IEnumerable<ScenarioStep> steps = faultFreeScenario.Steps.Where(step => step.IsAction).Concat(_steps);
+        Scenario scenario = faultFreeScenario.With([.. steps.Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
         // With TightMemoryBudget, requests time out after a second, which is too short for slow disks.
         scenario.StoreFeatures &= ~StoreFeatures.TightMemoryBudget;
         scenario.RequiresProgress = true;
@@ -93,10 +93,10 @@ internal sealed class ProgressScenarioGenerator
                 break;
             case 1:
                 // The victim reaches only the witness for less than an election timeout, and then fails.
-                foreach (int other in Enumerable.Range(1, _memberCount).Where(member => member != victim))
-                    Add(FaultStartMicros, $"cut {victim} {other}");
-                Add(FaultStartMicros, $"do bulk0 {victim} bulk {BulkWriteBytes}");
-                Add(FaultStartMicros + 100_000 + _random.Next(400_000), $"{(_random.Chance(0.5) ? "kill" : "crash")} {victim}");
+                foreach (int otherMember in Enumerable.Range(1, _memberCount).Where(member => member != victim))
+                    AddStep(FaultStartMicros, $"cut {victim} {otherMember}");
+                AddStep(FaultStartMicros, $"do bulk0 {victim} bulk {BulkWriteBytes}");
+                AddStep(FaultStartMicros + 100_000 + _random.Next(400_000), $"{(_random.Chance(0.5) ? "kill" : "crash")} {victim}");
                 break;
             default:
                 AddFault(victim);
@@ -113,28 +113,28 @@ internal sealed class ProgressScenarioGenerator
         for (int member = 1; member <= _memberCount; member++)
         {
             if (_flushMicros > 0 && (slowMember == 0 ? _random.Chance(slowChance) : member == slowMember))
-                Add(FaultStartMicros, $"flush {member} {_flushMicros}");
+                AddStep(FaultStartMicros, $"flush {member} {_flushMicros}");
             if (limitsBandwidth)
-                Add(FaultStartMicros, $"bandwidth {member} {128 * 1024}");
+                AddStep(FaultStartMicros, $"bandwidth {member} {128 * 1024}");
         }
     }
 
     private void AddFault(int victim)
     {
-        long at = FaultStartMicros + _random.Next(3_000_000);
+        long atMicros = FaultStartMicros + _random.Next(3_000_000);
         switch (_random.Next(_flushMicros == 0 ? 6 : 9))
         {
             case 0 or 5:
-                AddSlowSnapshotTransfer(at, victim);
+                AddSlowSnapshotTransfer(atMicros, victim);
                 break;
             case 1 or 2:
-                AddDamage(at, victim);
+                AddDamage(atMicros, victim);
                 break;
             case 3:
-                AddRecurringFaults(at, victim);
+                AddRecurringFaults(atMicros, victim);
                 break;
             case 4 or 6:
-                Add(at, $"{(_random.Chance(_flushMicros == 0 ? 0.7 : 0.3) ? "hang" : _random.Chance(0.5) ? "kill" : "crash")} {victim}");
+                AddStep(atMicros, $"{(_random.Chance(_flushMicros == 0 ? 0.7 : 0.3) ? "hang" : _random.Chance(0.5) ? "kill" : "crash")} {victim}");
                 break;
             default:
                 break;
@@ -142,43 +142,44 @@ internal sealed class ProgressScenarioGenerator
     }
 
     // Makes a new learner, or a follower that has missed too much, fetch the state more slowly than the log grows.
-    private void AddSlowSnapshotTransfer(long at, int victim)
+    private void AddSlowSnapshotTransfer(long atMicros, int victim)
     {
         if (_random.Chance(0.5) && !_hasWitness)
         {
             victim = _memberCount + 1;
-            Add(at + 1_000_000, $"learner");
+            AddStep(atMicros + 1_000_000, $"learner");
         }
         else
         {
-            Add(at - 1_000_000, $"kill {victim}");
-            Add(at + 1_000_000, $"start {victim}");
+            AddStep(atMicros - 1_000_000, $"kill {victim}");
+            AddStep(atMicros + 1_000_000, $"start {victim}");
         }
-        Add(at + 1_000_000, $"narrow {victim} {4096 << _random.Next(2)}");
+        AddStep(atMicros + 1_000_000, $"narrow {victim} {4096 << _random.Next(2)}");
         if (_random.Chance(0.3))
-            AddRecurringFaults(at + 3_000_000, victim);
-        for (long next = FaultStartMicros; next < _runMicros; next += BulkWriteIntervalMicros)
-            Add(next, $"do bulk{next / BulkWriteIntervalMicros % 8} {1 + _random.Next(_memberCount)} bulk {BulkWriteBytes}");
+            AddRecurringFaults(atMicros + 3_000_000, victim);
+        for (long nextWriteMicros = FaultStartMicros; nextWriteMicros < _runMicros; nextWriteMicros += BulkWriteIntervalMicros)
+            AddStep(
+                nextWriteMicros, $"do bulk{nextWriteMicros / BulkWriteIntervalMicros % 8} {1 + _random.Next(_memberCount)} bulk {BulkWriteBytes}");
     }
 
-    private void AddDamage(long at, int victim)
+    private void AddDamage(long atMicros, int victim)
     {
-        for (int flips = 1 + _random.Next(16); flips > 0; flips--)
-            Add(at, $"rot {victim} {_random.Next(1 << 20)}");
-        Add(at + _random.Next(500_000), $"do verifier {victim} verify");
+        for (int bitFlipsLeft = 1 + _random.Next(16); bitFlipsLeft > 0; bitFlipsLeft--)
+            AddStep(atMicros, $"rot {victim} {_random.Next(1 << 20)}");
+        AddStep(atMicros + _random.Next(500_000), $"do verifier {victim} verify");
     }
 
-    private void AddRecurringFaults(long at, int victim)
+    private void AddRecurringFaults(long atMicros, int victim)
     {
-        for (; at < _runMicros; at += 200_000 + _random.Next(2_500_000))
+        for (; atMicros < _runMicros; atMicros += 200_000 + _random.Next(2_500_000))
         {
             (string fault, string recovery) = RecurringFaults[_random.Next(RecurringFaults.Length)];
-            Add(at, $"{fault} {victim}");
-            at += 100_000 + _random.Next(2_000_000);
-            Add(at, $"{recovery} {victim}");
+            AddStep(atMicros, $"{fault} {victim}");
+            atMicros += 100_000 + _random.Next(2_000_000);
+            AddStep(atMicros, $"{recovery} {victim}");
         }
     }
 
-    private void Add(long atMicros, FormattableString step) =>
+    private void AddStep(long atMicros, FormattableString step) =>
         _steps.Add(new ScenarioStep(atMicros + (_hasWitness ? WitnessJoinMicros : 0), FormattableString.Invariant(step)));
 }

@@ -29,7 +29,7 @@ public sealed class Scenario
 
     /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1. Members of the first build do not compare their states.</value>
-    public int Build { get; init; } = SimulatedBuilds.First;
+    public int Build { get; init; } = SimulatedBuilds.FirstBuild;
 
     /// <summary>How often members compare their states (<see cref="SimulatedClusterOptions.AttestationTicks"/>).</summary>
     /// <value>Ticks; default 0: never.</value>
@@ -87,7 +87,7 @@ public sealed class Scenario
     {
         StringBuilder text = new();
         text.Append(CultureInfo.InvariantCulture, $"{Header}\nseed {Seed}\nmembers {Members}\nrun {RunMicros}\n");
-        if (Build != SimulatedBuilds.First)
+        if (Build != SimulatedBuilds.FirstBuild)
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
         if (ExtraGroupCount > 0)
             text.Append(CultureInfo.InvariantCulture, $"groups {ExtraGroupCount}\n");
@@ -125,7 +125,7 @@ public sealed class Scenario
             string[] words = line.Split(' ', 3, StringSplitOptions.RemoveEmptyEntries);
             if (!hasHeader)
                 hasHeader = true;
-            else if (words is ["at", var at, var stepText] && long.TryParse(at, CultureInfo.InvariantCulture, out long micros))
+            else if (words is ["at", var timeText, var stepText] && long.TryParse(timeText, CultureInfo.InvariantCulture, out long micros))
                 steps.Add(new ScenarioStep(micros, stepText));
             else if (words is ["seed" or "members" or "run" or "layers" or "groups" or "build" or "attests" or "holds" or "window" or "progress", _])
                 settings[words[0]] = words[1];
@@ -140,7 +140,7 @@ public sealed class Scenario
             ExtraGroupCount = settings.ContainsKey("groups") ? ParseSetting<int>(settings, "groups") : 0,
             RequiresProgress = settings.ContainsKey("progress") && ParseSetting<int>(settings, "progress") != 0,
             RunMicros = ParseSetting<long>(settings, "run"),
-            Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuilds.First,
+            Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuilds.FirstBuild,
             AttestationTicks = settings.ContainsKey("attests") ? ParseSetting<int>(settings, "attests") : 0,
             HoldsFormat = settings.ContainsKey("holds") && ParseSetting<int>(settings, "holds") != 0,
             EntryWindowBytes = settings.ContainsKey("window")

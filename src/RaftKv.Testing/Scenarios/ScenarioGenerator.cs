@@ -37,14 +37,15 @@ internal static class ScenarioGenerator
         SplittableRandom random = new(seed);
         List<ScenarioStep> steps = [.. workload.Prologue(swarm.Members).Select(words => new ScenarioStep(0, $"do {words}"))];
         SplittableRandom actionRandom = random.Fork("actions");
-        double meanMicros = 1_000_000 / swarm.ActionsPerSecond;
-        for (long atMicros = 1, number = 1; atMicros < swarm.RunMicros; atMicros += RandomDelay(actionRandom, meanMicros), number++)
-            steps.Add(new ScenarioStep(atMicros, $"do {workload.Draw(actionRandom, swarm.Members, number)}"));
-        foreach ((string fault, double perSecond) in swarm.FaultsPerSecond)
+        double meanIntervalMicros = 1_000_000 / swarm.ActionsPerSecond;
+        for (long atMicros = 1, actionNumber = 1; atMicros < swarm.RunMicros; atMicros +=
+            RandomDelayMicros(actionRandom, meanIntervalMicros), actionNumber++)
+            steps.Add(new ScenarioStep(atMicros, $"do {workload.Draw(actionRandom, swarm.Members, actionNumber)}"));
+        foreach ((string fault, double faultsPerSecond) in swarm.FaultsPerSecond)
         {
             SplittableRandom faultRandom = random.Fork(fault);
-            long atMicros = RandomDelay(faultRandom, 1_000_000 / perSecond);
-            for (; atMicros < swarm.RunMicros; atMicros += RandomDelay(faultRandom, 1_000_000 / perSecond))
+            long atMicros = RandomDelayMicros(faultRandom, 1_000_000 / faultsPerSecond);
+            for (; atMicros < swarm.RunMicros; atMicros += RandomDelayMicros(faultRandom, 1_000_000 / faultsPerSecond))
                 steps.AddRange(FaultSteps(fault, atMicros, swarm.Members, faultRandom));
         }
         return new Scenario
@@ -60,27 +61,27 @@ internal static class ScenarioGenerator
         };
     }
 
-    private static long RandomDelay(SplittableRandom random, double meanMicros) =>
-        1 + (long)(-Math.Log(1 - random.NextDouble()) * meanMicros);
+    private static long RandomDelayMicros(SplittableRandom random, double meanIntervalMicros) =>
+        1 + (long)(-Math.Log(1 - random.NextDouble()) * meanIntervalMicros);
 
-    private static IEnumerable<ScenarioStep> FaultSteps(string fault, long atMicros, int members, SplittableRandom random)
+    private static IEnumerable<ScenarioStep> FaultSteps(string fault, long atMicros, int memberCount, SplittableRandom random)
     {
         if (fault == "rollout")
         {
-            foreach (ScenarioStep step in RollingUpgradeSteps(atMicros, members, random))
+            foreach (ScenarioStep step in RollingUpgradeSteps(atMicros, memberCount, random))
                 yield return step;
             yield break;
         }
         // The faults in FaultsForAddedMembers can also hit the first member that was added later.
-        int member = 1 + random.Next(members + (FaultsForAddedMembers.Contains(fault) ? 1 : 0));
-        int other = 1 + random.Next(members);
+        int member = 1 + random.Next(memberCount + (FaultsForAddedMembers.Contains(fault) ? 1 : 0));
+        int otherMember = 1 + random.Next(memberCount);
         yield return new ScenarioStep(atMicros, fault switch
         {
             "clock" => Format($"clock {member} {50 + random.Next(150)}"),
-            "clog" or "cut" or "refuse" or "reject" => Format($"{fault} {member} {other}"),
+            "clog" or "cut" or "refuse" or "reject" => Format($"{fault} {member} {otherMember}"),
             "activate" or "come" => fault,
             "jump" => Format($"jump {member} {1 + random.Next(60)}"),
-            "part" => Format($"part {1 + random.Next((1 << members) - 1)}"),
+            "part" => Format($"part {1 + random.Next((1 << memberCount) - 1)}"),
             "power" or "storepower" => Format($"{fault} {member} {1 + random.Next(40)}"),
             "flushpower" => Format($"{fault} {member} {1 + random.Next(6)}"),
             "installpower" => Format($"{fault} {1 + random.Next(12)}"),
@@ -92,7 +93,7 @@ internal static class ScenarioGenerator
         });
         foreach (string recoveryStep in RecoverySteps(fault, member))
         {
-            atMicros += RandomDelay(random, FaultDurationScaleSeconds * 500_000);
+            atMicros += RandomDelayMicros(random, FaultDurationScaleSeconds * 500_000);
             yield return new ScenarioStep(atMicros, recoveryStep);
         }
     }
@@ -118,11 +119,11 @@ internal static class ScenarioGenerator
     };
 
     // Upgrades the members one at a time, beginning with a random one.
-    private static IEnumerable<ScenarioStep> RollingUpgradeSteps(long atMicros, int members, SplittableRandom random)
+    private static IEnumerable<ScenarioStep> RollingUpgradeSteps(long atMicros, int memberCount, SplittableRandom random)
     {
-        int first = random.Next(members);
-        for (int i = 0; i < members; i++, atMicros += RandomDelay(random, UpgradeIntervalSeconds * 1_000_000))
-            yield return new ScenarioStep(atMicros, Format($"upgrade {1 + ((first + i) % members)}"));
+        int firstMemberIndex = random.Next(memberCount);
+        for (int i = 0; i < memberCount; i++, atMicros += RandomDelayMicros(random, UpgradeIntervalSeconds * 1_000_000))
+            yield return new ScenarioStep(atMicros, Format($"upgrade {1 + ((firstMemberIndex + i) % memberCount)}"));
     }
 
     private static string NetworkFaultStep(SplittableRandom random) => random.Chance(0.3)

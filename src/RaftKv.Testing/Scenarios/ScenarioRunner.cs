@@ -39,7 +39,7 @@ internal sealed class ScenarioRunner : IDisposable
         {
             Seed = scenario.Seed,
             Members = scenario.Members,
-            OpenMachine = Open,
+            OpenMachine = OpenStateMachine,
             HasLogStores = scenario.StoreFeatures.HasFlag(StoreFeatures.LogStores),
             Formats = workload.FormatsOfBuild(scenario.Build),
             AttestationTicks = scenario.AttestationTicks,
@@ -54,7 +54,7 @@ internal sealed class ScenarioRunner : IDisposable
         })
         {
             TraceLine = traceLine,
-            OnApplied = Check,
+            OnApplied = CheckNodeState,
         };
         _faultTracker = new FaultTracker(Cluster);
         Cluster.Network.MaySendSnapshot = _faultTracker.MaySendSnapshot;
@@ -89,9 +89,9 @@ internal sealed class ScenarioRunner : IDisposable
     /// <summary>Lets virtual time pass.</summary>
     public Task DelayAsync(long micros)
     {
-        TaskCompletionSource elapsed = new();
-        Cluster.Events.ScheduleAfter(micros, elapsed.SetResult);
-        return elapsed.Task;
+        TaskCompletionSource delayCompletion = new();
+        Cluster.Events.ScheduleAfter(micros, delayCompletion.SetResult);
+        return delayCompletion.Task;
     }
 
     /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
@@ -128,7 +128,7 @@ internal sealed class ScenarioRunner : IDisposable
             TraceHash = Cluster.Trace.Value,
             SimulatedMicros = Cluster.NowMicros,
             Actions = _actionCount,
-            Commands = Cluster.Checks.CommandCount,
+            Commands = Cluster.InvariantChecker.CommandCount,
         };
     }
 
@@ -150,16 +150,17 @@ internal sealed class ScenarioRunner : IDisposable
             Cluster.Events.ScheduleAfter(step.AtMicros, () => RunStep(step));
         _progressChecker = _scenario.RequiresProgress ? new ProgressChecker(this, _scenario, _workload) : null;
         _progressChecker?.Begin();
-        for (long at = 0; at < _scenario.RunMicros; at += PollMicros)
+        for (long atMicros = 0; atMicros < _scenario.RunMicros; atMicros += PollMicros)
         {
-            AdvanceTime(Math.Min(PollMicros, _scenario.RunMicros - at));
+            AdvanceTime(Math.Min(PollMicros, _scenario.RunMicros - atMicros));
             _progressChecker?.Check();
         }
         _progressChecker?.Finish();
-        if (_scenario.HoldsFormat && !_faultInjector.WasFormatActivationRequested && Cluster.Checks.NewestFormat != Cluster.Options.Formats.Min)
+        if (_scenario.HoldsFormat && !_faultInjector.WasFormatActivationRequested
+            && Cluster.InvariantChecker.NewestFormat != Cluster.Options.Formats.Min)
         {
             throw new SimulationException(
-                $"Seed {_scenario.Seed}: log format {Cluster.Checks.NewestFormat} is in use, although it was never activated.");
+                $"Seed {_scenario.Seed}: log format {Cluster.InvariantChecker.NewestFormat} is in use, although it was never activated.");
         }
     }
 
@@ -179,7 +180,7 @@ internal sealed class ScenarioRunner : IDisposable
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
             // Resolve the leader only once, because the fault may depose it.
             string fault = ResolveLeader(step.Words);
-            _faultInjector.Run(fault);
+            _faultInjector.RunStep(fault);
             _progressChecker?.RecordStep(fault);
             _workload.Poll(fault);
             return;
@@ -194,12 +195,12 @@ internal sealed class ScenarioRunner : IDisposable
     private string ResolveLeader(string words) =>
         words.Replace("leader", (Cluster.Leader ?? Cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
 
-    private async Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
+    private async Task ActAsync(string client, SimulatedNode node, string actionText, SplittableRandom random)
     {
         _actionCount++;
-        Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} at n{node.Id}: {words}");
-        await _workload.ActAsync(client, node, words, random).ConfigureAwait(false);
-        Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} ends: {words}");
+        Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} at n{node.Id}: {actionText}");
+        await _workload.ActAsync(client, node, actionText, random).ConfigureAwait(false);
+        Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} ends: {actionText}");
         _busyClients.Remove(client);
     }
 
@@ -217,16 +218,16 @@ internal sealed class ScenarioRunner : IDisposable
     }
 
     // A diverged member's state may violate the invariants until it is rebuilt.
-    private void Check(SimulatedNode node)
+    private void CheckNodeState(SimulatedNode node)
     {
         if (!_faultTracker.IsDiverged(node.Id))
             _workload.Check(node);
     }
 
-    private IStateMachine Open(NodeId member, IStorageDirectory directory)
+    private IStateMachine OpenStateMachine(NodeId member, IStorageDirectory directory)
     {
-        if (_machines.Remove(member, out IStateMachine? former))
-            _workload.Close(member, former);
+        if (_machines.Remove(member, out IStateMachine? previousMachine))
+            _workload.Close(member, previousMachine);
         return _machines[member] = _workload.Open(member, directory);
     }
 }

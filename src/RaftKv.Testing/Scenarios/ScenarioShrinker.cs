@@ -14,39 +14,39 @@ internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
     public Scenario Shrink(Scenario scenario)
     {
         List<ScenarioStep> steps = [.. scenario.Steps];
-        bool isShorter = true;
-        while (isShorter && RunCount < runsMax)
+        bool hasRemovedSteps = true;
+        while (hasRemovedSteps && RunCount < runsMax)
         {
-            isShorter = false;
-            for (int size = Math.Max(1, steps.Count / 2); size >= 1 && RunCount < runsMax; size /= 2)
-                isShorter |= TryRemoveSteps(scenario, steps, size);
+            hasRemovedSteps = false;
+            for (int chunkSize = Math.Max(1, steps.Count / 2); chunkSize >= 1 && RunCount < runsMax; chunkSize /= 2)
+                hasRemovedSteps |= TryRemoveSteps(scenario, steps, chunkSize);
         }
         return TrimDuration(scenario.With(steps));
     }
 
-    private bool TryRemoveSteps(Scenario scenario, List<ScenarioStep> steps, int size)
+    private bool TryRemoveSteps(Scenario scenario, List<ScenarioStep> steps, int chunkSize)
     {
-        bool isShorter = false;
-        for (int start = Math.Max(0, steps.Count - size); start >= 0 && RunCount < runsMax;)
+        bool hasRemovedSteps = false;
+        for (int start = Math.Max(0, steps.Count - chunkSize); start >= 0 && RunCount < runsMax;)
         {
-            int count = Math.Min(size, steps.Count - start);
+            int count = Math.Min(chunkSize, steps.Count - start);
             List<ScenarioStep> candidate = [.. steps[..start], .. steps[(start + count)..]];
             if (count > 0 && Fails(scenario.With(candidate)))
             {
                 steps.RemoveRange(start, count);
-                isShorter = true;
+                hasRemovedSteps = true;
             }
-            start = start == 0 ? -1 : Math.Max(0, start - size);
+            start = start == 0 ? -1 : Math.Max(0, start - chunkSize);
         }
-        return isShorter;
+        return hasRemovedSteps;
     }
 
     // The time between the last step and the healing is often irrelevant, so try without it.
     private Scenario TrimDuration(Scenario scenario)
     {
         long endMicros = scenario.Steps.Count == 0 ? 0 : scenario.Steps[^1].AtMicros + 1;
-        Scenario shorter = scenario.With(endMicros, scenario.Steps);
-        return RunCount < runsMax && Fails(shorter) ? shorter : scenario;
+        Scenario shorterScenario = scenario.With(endMicros, scenario.Steps);
+        return RunCount < runsMax && Fails(shorterScenario) ? shorterScenario : scenario;
     }
 
     private bool Fails(Scenario scenario)

@@ -43,7 +43,7 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
     public async Task<bool> ReadAsync(Action<TMachine> read)
     {
         ArgumentNullException.ThrowIfNull(read);
-        ResponseTrustTracker? trust = CreateTrustTracker?.Invoke(node);
+        ResponseTrustTracker? trustTracker = CreateTrustTracker?.Invoke(node);
         try
         {
             await _raftNode.ReadBarrierAsync().ConfigureAwait(false);
@@ -54,8 +54,8 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
         }
         if (node.Machine is not TMachine machine || !ReferenceEquals(_raftNode, node.Requests))
             return false;
-        trust?.OnResponse();
-        if (trust is { IsTrusted: false })
+        trustTracker?.OnResponse();
+        if (trustTracker is { IsTrusted: false })
             return false;
         read(machine);
         return true;

@@ -40,8 +40,8 @@ public sealed class Simulation(Func<Workload> workload)
     public ScenarioResult Run(Scenario scenario, Action<string>? traceLine = null)
     {
         ArgumentNullException.ThrowIfNull(scenario);
-        using ScenarioRunner run = new(scenario, workload(), traceLine);
-        return run.Execute();
+        using ScenarioRunner runner = new(scenario, workload(), traceLine);
+        return runner.Execute();
     }
 
     /// <summary>Runs seeds one after the other.</summary>
@@ -52,21 +52,21 @@ public sealed class Simulation(Func<Workload> workload)
     /// </exception>
     public void Check(ulong first, ulong last)
     {
-        ulong undecided = 0;
+        ulong undecidedCount = 0;
         for (ulong seed = first; seed <= last; seed++)
         {
             ScenarioResult result = Run(seed);
-            undecided += result.IsUndecided ? 1UL : 0;
+            undecidedCount += result.IsUndecided ? 1UL : 0;
             if (result.Failure is not { } failure)
                 continue;
-            Scenario shrunk = Shrink(Scenario(seed));
+            Scenario shrunkScenario = Shrink(Scenario(seed));
             throw new SimulationException(string.Create(
-                CultureInfo.InvariantCulture, $"Seed {seed} failed: {failure}\nThe shortest failing scenario:\n{shrunk}"));
+                CultureInfo.InvariantCulture, $"Seed {seed} failed: {failure}\nThe shortest failing scenario:\n{shrunkScenario}"));
         }
-        if (undecided > 1 + ((last - first) / RunsPerUndecided))
+        if (undecidedCount > 1 + ((last - first) / RunsPerUndecided))
         {
             throw new SimulationException(
-                $"The checks of {undecided} runs reached their search limit without a verdict, so these runs prove nothing.");
+                $"The checks of {undecidedCount} runs reached their search limit without a verdict, so these runs prove nothing.");
         }
     }
 

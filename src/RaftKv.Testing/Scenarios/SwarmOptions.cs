@@ -21,7 +21,7 @@ public sealed class SwarmOptions
 
     /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1.</value>
-    public int Build { get; init; } = SimulatedBuilds.First;
+    public int Build { get; init; } = SimulatedBuilds.FirstBuild;
 
     /// <summary>How often members compare their states.</summary>
     /// <value>Ticks; default 0: never.</value>
@@ -42,31 +42,31 @@ public sealed class SwarmOptions
     public static SwarmOptions Generate(SplittableRandom random)
     {
         ArgumentNullException.ThrowIfNull(random);
-        SortedDictionary<string, double> faults = new(StringComparer.Ordinal);
+        SortedDictionary<string, double> faultRates = new(StringComparer.Ordinal);
         foreach (string fault in ScenarioGenerator.FaultNames)
         {
-            double draw = random.NextDouble();
-            if (draw < 0.45)
-                faults[fault] = 0.05 + (random.NextDouble() * 0.3);
-            else if (draw < 0.55)
-                faults[fault] = 1 + (random.NextDouble() * 2);
+            double randomFraction = random.NextDouble();
+            if (randomFraction < 0.45)
+                faultRates[fault] = 0.05 + (random.NextDouble() * 0.3);
+            else if (randomFraction < 0.55)
+                faultRates[fault] = 1 + (random.NextDouble() * 2);
         }
         // Some runs have no faults at all, because then everything must succeed.
         if (random.Chance(0.02))
-            faults.Clear();
+            faultRates.Clear();
         SwarmOptions options = new()
         {
             Members = random.NextDouble() switch { < 0.70 => 3, < 0.90 => 5, < 0.94 => 1, < 0.97 => 2, _ => 4 },
             RunMicros = 4_000_000 + random.Next(8_000_000),
             ActionsPerSecond = 10 + (random.NextDouble() * 40),
-            Build = SimulatedBuilds.First + random.Next(SimulatedBuilds.Last),
+            Build = SimulatedBuilds.FirstBuild + random.Next(SimulatedBuilds.LastBuild),
             AttestationTicks = random.NextDouble() switch { < 0.4 => 0, < 0.7 => 20 + random.Next(40), _ => 1 + random.Next(5) },
             HoldsFormat = random.Chance(0.25),
             EntryWindowBytes = random.Chance(0.3) ? random.Next(4096) : SimulatedClusterOptions.DefaultEntryWindowBytes,
-            FaultsPerSecond = faults,
+            FaultsPerSecond = faultRates,
         };
         if (options.HoldsFormat)
-            faults["activate"] = 0.1 + (random.NextDouble() * 0.4);
+            faultRates["activate"] = 0.1 + (random.NextDouble() * 0.4);
         return options;
     }
 }

@@ -16,7 +16,7 @@ public abstract class Workload
 
     /// <summary>The members, in ascending order of ID.</summary>
     protected IReadOnlyList<SimulatedNode> Nodes =>
-        Runner.Cluster.Nodes is [.., { IsWitness: true }] all ? [.. all.SkipLast(1)] : Runner.Cluster.Nodes;
+        Runner.Cluster.Nodes is [.., { IsWitness: true }] allNodes ? [.. allNodes.SkipLast(1)] : Runner.Cluster.Nodes;
 
     /// <summary>Virtual time since the run began.</summary>
     /// <value>Microseconds.</value>
@@ -125,7 +125,7 @@ public abstract class Workload
     internal virtual bool IsFinishing => false;
 
     /// <summary>What <see cref="IsSettled"/> last waited for, or null.</summary>
-    internal string? WaitingFor { get; set; }
+    internal string? AwaitedCondition { get; set; }
 
     /// <inheritdoc cref="Scenario.StoreFeatures"/>
     internal StoreFeatures StoreFeatures => Runner.StoreFeatures;
@@ -139,5 +139,5 @@ public abstract class Workload
     /// <summary>Returns the log formats that a build supports.</summary>
     internal LogFormatRange FormatsOfBuild(int build) => SimulatedBuilds.Formats(build, FormatMin, FormatMax);
 
-    internal void Attach(ScenarioRunner run) => _runner = run;
+    internal void Attach(ScenarioRunner runner) => _runner = runner;
 }

@@ -30,57 +30,58 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
     public static Scenario AddErasureSteps(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("erasures");
-        if (!random.Chance(scenario.Build == SimulatedBuilds.Last ? 0.5 : 0.1))
+        if (!random.Chance(scenario.Build == SimulatedBuilds.LastBuild ? 0.5 : 0.1))
             return scenario;
         List<ScenarioStep> steps = [.. scenario.Steps];
-        void Add(long at, FormattableString words) => steps.Add(new ScenarioStep(at, FormattableString.Invariant(words)));
+        void AddStep(long atMicros, FormattableString words) => steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant(words)));
         int RandomMember() => 1 + random.Next(scenario.Members);
-        for (long at = random.Next(300_000L); at < scenario.RunMicros; at += 1 + random.Next(600_000L))
-            Add(at, $"do x{steps.Count} {RandomMember()} secret {random.NextUInt64():x16} {random.Next(2) * random.Next(1500)}");
+        for (long atMicros = random.Next(300_000L); atMicros < scenario.RunMicros; atMicros += 1 + random.Next(600_000L))
+            AddStep(atMicros, $"do x{steps.Count} {RandomMember()} secret {random.NextUInt64():x16} {random.Next(2) * random.Next(1500)}");
         bool cutsPower = random.Chance(0.5);
-        for (long at = 1_000_000 + random.Next(3_000_000L); at < scenario.RunMicros; at += 1 + random.Next(5_000_000L))
+        for (long atMicros = 1_000_000 + random.Next(3_000_000L); atMicros < scenario.RunMicros; atMicros += 1 + random.Next(5_000_000L))
         {
-            Add(at, $"do x{steps.Count} {RandomMember()} erase");
-            (int victim, long powerCutAt) = (RandomMember(), at + random.Next(600_000L));
+            AddStep(atMicros, $"do x{steps.Count} {RandomMember()} erase");
+            (int victim, long powerCutAt) = (RandomMember(), atMicros + random.Next(600_000L));
             if (!cutsPower)
                 continue;
-            Add(powerCutAt, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
-            Add(powerCutAt + 1 + random.Next(1_500_000L), $"start {victim}");
+            AddStep(powerCutAt, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
+            AddStep(powerCutAt + 1 + random.Next(1_500_000L), $"start {victim}");
         }
         return scenario.With([.. steps.Where(step => step.AtMicros < scenario.RunMicros).OrderBy(static step => step.AtMicros)]);
     }
 
     /// <summary>Puts a secret in a key and a value, and deletes it with a response that its session keeps.</summary>
-    public async Task WriteSecretAsync(string client, SimulatedNode node, string marker, long padding)
+    public async Task WriteSecretAsync(string client, SimulatedNode node, string marker, long paddingLength)
     {
-        (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)padding));
+        (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)paddingLength));
         // A page may store the beginning of a key apart from its rest.
         byte[] pattern = Encoding.ASCII.GetBytes(marker[4..]);
-        int proposals = 0;
-        void CountProposal(ReadOnlyMemory<byte> command) => proposals += command.Span.IndexOf(pattern) >= 0 ? 1 : 0;
+        int proposalCount = 0;
+        void CountProposal(ReadOnlyMemory<byte> command) => proposalCount += command.Span.IndexOf(pattern) >= 0 ? 1 : 0;
         workload.Cluster.OnProposing += CountProposal;
-        StoreAnswer? deletion = await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
+        StoreAnswer? deleteResponse = await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
             ? null
             : await workload.CallAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
         workload.Cluster.OnProposing -= CountProposal;
-        if (deletion is { Succeeded: true })
-            _secrets.Add((pattern, deletion.Revision, WasRetried: proposals > 2));
+        if (deleteResponse is { Succeeded: true })
+            _secrets.Add((pattern, deleteResponse.Revision, WasRetried: proposalCount > 2));
     }
 
     public async Task EraseAsync(SimulatedNode node)
     {
         if (!node.IsWorking)
             return;
-        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
-        Task<ErasureStatus> erasureTask = workload.Store(node).EraseAsync(TimeSpan.FromSeconds(5));
+        ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
+        Task<ErasureStatus> erasureTask = workload.StoreOf(node).EraseAsync(TimeSpan.FromSeconds(5));
         await KeyValueWorkload.WaitForTaskOrProcessExitAsync(erasureTask, node).ConfigureAwait(false);
-        if (!erasureTask.IsCompleted || erasureTask.Exception?.InnerException is RaftKvException or ObjectDisposedException || !trust.IsTrusted)
+        if (!erasureTask.IsCompleted || erasureTask.Exception?.InnerException is RaftKvException or ObjectDisposedException
+            || !trustTracker.IsTrusted)
             return;
         ErasureStatus status = await erasureTask.ConfigureAwait(false);
         IEnumerable<SimulatedNode> finishedMembers = workload.TrustedMembers().Where(
             member => status.Members.Any(report => report.NodeId == member.Id && report.IsDone));
-        if (finishedMembers.SelectMany(member => FindSecrets(member, status.Revision)).FirstOrDefault() is { } found)
-            throw new SimulationException(found);
+        if (finishedMembers.SelectMany(member => FindSecrets(member, status.Revision)).FirstOrDefault() is { } violation)
+            throw new SimulationException(violation);
     }
 
     /// <summary>Whether every sound member has finished the last erasure that was requested, even if its caller has crashed.</summary>
@@ -89,19 +90,19 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         if (workload.TrustedMembers().FirstOrDefault() is not { } member)
             return true;
         // The watches learn of a revision without changes only with the next change.
-        if (Machine(member).Erasure.RequestedRevision == Machine(member).Store.Revision && !_isWriting)
+        if (MachineOf(member).Erasure.RequestedRevision == MachineOf(member).Store.Revision && !_isWriting)
             workload.FailRunOnError(WriteAsync(member));
-        return Machine(member).Erasure.PendingRevision == 0 && (ErasedRevision == 0 || workload.TrustedMembers().All(IsDone));
+        return MachineOf(member).Erasure.PendingRevision == 0 && (ErasedRevision == 0 || workload.TrustedMembers().All(HasFinishedErasure));
     }
 
-    public IEnumerable<string> FindViolations() => workload.TrustedMembers().SelectMany(node => FindSecrets(node, Machine(node).Erasure.Revision));
+    public IEnumerable<string> FindViolations() => workload.TrustedMembers().SelectMany(node => FindSecrets(node, MachineOf(node).Erasure.Revision));
 
-    private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
+    private static KeyValueStateMachine MachineOf(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 
     // A member with a new disk inherits the report of the old one, so look at its files too.
-    private static bool IsDone(SimulatedNode node)
+    private static bool HasFinishedErasure(SimulatedNode node)
     {
-        MvccStore store = Machine(node).Store;
+        MvccStore store = MachineOf(node).Store;
         using MvccReadTransaction view = store.BeginRead();
         long revision = ErasureRecord.Read(view).Revision;
         return revision == 0 || (ErasureReport.Read(view, node.Id)?.Step == ErasureStep.Done && store.ErasedRevision >= revision

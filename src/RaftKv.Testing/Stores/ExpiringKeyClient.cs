@@ -21,11 +21,11 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
     // Shorter than any request timeout. If a call returns more than this long after its write, it may have failed to renew the lease.
     private const long RenewalMicrosMax = 400_000;
 
-    private readonly byte[] _key = KeyRange.Bytes(Prefix + name);
+    private readonly byte[] _key = KeyRange.ToUtf8(Prefix + name);
 
     // The last time at which no member had the key, and the revision that wrote it.
     private long _keyLastAbsentAt = workload.Now;
-    private long? _revision;
+    private long? _keyRevision;
 
     // Leases expire by the leader's clock, so scale by the fastest clock. The check is suspended if a leader has diverged, because it may expire any
     // lease.
@@ -39,13 +39,13 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
         if (random.Chance(0.5))
             return scenario;
         List<ScenarioStep> steps = [.. scenario.Steps];
-        for (long at = random.Next(1_000_000L); at < scenario.RunMicros; at += 1 + random.Next(1_500_000L))
+        for (long atMicros = random.Next(1_000_000L); atMicros < scenario.RunMicros; atMicros += 1 + random.Next(1_500_000L))
         {
             (int member, int ttlMillis) = (1 + random.Next(scenario.Members), 1 + random.Next(3000));
-            for (int remaining = random.Next(3); remaining >= 0 && at < scenario.RunMicros; remaining--, at += 1 + random.Next(200_000L))
+            for (int stepsLeft = random.Next(3); stepsLeft >= 0 && atMicros < scenario.RunMicros; stepsLeft--, atMicros += 1 + random.Next(200_000L))
             {
                 ttlMillis = random.Chance(0.3) ? 1 + random.Next(3000) : ttlMillis;
-                steps.Add(new ScenarioStep(at, FormattableString.Invariant($"do e{steps.Count} {member} expire {steps.Count} {ttlMillis}")));
+                steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant($"do e{steps.Count} {member} expire {steps.Count} {ttlMillis}")));
             }
         }
         return scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
@@ -55,16 +55,16 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
     {
         if (!node.IsWorking)
             return;
-        (KeyValueStore store, long start) = (workload.Store(node), workload.Now);
+        (KeyValueStore store, long startMicros) = (workload.StoreOf(node), workload.Now);
         PutOptions options = new() { TimeToLive = TimeSpan.FromMilliseconds(ttlMillis) };
-        Transaction inner = Transaction.When(Compare.Version(Prefix + name).Greater(0)).Else(Operation.Put(Prefix + name, "", options));
+        Transaction innerTransaction = Transaction.When(Compare.Version(Prefix + name).Greater(0)).Else(Operation.Put(Prefix + name, "", options));
         Task putTask = random.Chance(0.5)
             ? store.PutAsync(Prefix + name, "", options).AsTask()
-            : store.TransactAsync(Transaction.Always(Operation.Nested(inner))).AsTask();
-        for (Task finished = KeyValueWorkload.WaitForTaskOrProcessExitAsync(putTask, node); !finished.IsCompleted;)
+            : store.TransactAsync(Transaction.Always(Operation.Nested(innerTransaction))).AsTask();
+        for (Task putOrExitTask = KeyValueWorkload.WaitForTaskOrProcessExitAsync(putTask, node); !putOrExitTask.IsCompleted;)
         {
             _ = FindMemberThatDeletedKey();
-            await Task.WhenAny(finished, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
+            await Task.WhenAny(putOrExitTask, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
         }
         _ = FindMemberThatDeletedKey();
         if (putTask.Exception?.GetBaseException() is { } error && !_isCheckSuspended
@@ -72,13 +72,13 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
         {
             throw new SimulationException($"The put of {Prefix}{name} was refused: {error}");
         }
-        bool isRenewed = putTask.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.Store(node) == store
-            && store.Status.Fault is null && workload.Now - _keyLastAbsentAt < RenewalMicrosMax && workload.Now < start + LifetimeMicros;
+        bool isRenewed = putTask.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.StoreOf(node) == store
+            && store.Status.Fault is null && workload.Now - _keyLastAbsentAt < RenewalMicrosMax && workload.Now < startMicros + LifetimeMicros;
         // The write has happened, even if the only member that applied it crashes, and the others lag.
-        long absentAt = _keyLastAbsentAt;
-        while (isRenewed && !_isCheckSuspended && workload.Now < absentAt + LifetimeMicros)
+        long keyLastAbsentAt = _keyLastAbsentAt;
+        while (isRenewed && !_isCheckSuspended && workload.Now < keyLastAbsentAt + LifetimeMicros)
         {
-            if (FindMemberThatDeletedKey() is { } member && !_isCheckSuspended && workload.Now < absentAt + LifetimeMicros)
+            if (FindMemberThatDeletedKey() is { } member && !_isCheckSuspended && workload.Now < keyLastAbsentAt + LifetimeMicros)
                 throw new SimulationException($"Member {member} deleted {Prefix}{name} before its time to live of {ttlMillis} ms had passed.");
             await workload.PauseAsync(PollMicros).ConfigureAwait(false);
         }
@@ -93,16 +93,16 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
         // Suspend the check if a majority of the wall clocks has jumped, because a new leader mistakes that for downtime. The number of voters
         // changes during a run, and can be one.
         int jumpedClockCount = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0);
-        int? voters = workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length;
-        _isCheckSuspended |= !workload.AreAllMembersTrusted || 2 * jumpedClockCount > voters;
+        int? voterCount = workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length;
+        _isCheckSuspended |= !workload.AreAllMembersTrusted || 2 * jumpedClockCount > voterCount;
         foreach (SimulatedNode node in workload.TrustedMembers())
         {
             try
             {
                 using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
                 if (view.Get(_key) is { } pair)
-                    _revision ??= pair.ModRevision;
-                else if (view.Revision >= _revision)
+                    _keyRevision ??= pair.ModRevision;
+                else if (view.Revision >= _keyRevision)
                     return node.Id;
             }
             catch (StorageFailedException) when (node.Disk.IsOff)
@@ -112,7 +112,7 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
             }
         }
         // Advance the time only if all members were read. A damaged member is not read, but it may have applied the write and responded.
-        if (_revision is null && workload.AreAllMembersReadable)
+        if (_keyRevision is null && workload.AreAllMembersReadable)
             _keyLastAbsentAt = workload.Now;
         return null;
     }

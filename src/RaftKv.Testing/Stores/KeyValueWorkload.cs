@@ -45,12 +45,12 @@ public sealed class KeyValueWorkload : Workload
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
     private readonly SortedDictionary<string, string?> _lastSeenValues = new(StringComparer.Ordinal);
     private readonly List<StoreWatcher> _watchers = [];
-    private readonly List<LongLivedRead> _views = [];
+    private readonly List<LongLivedRead> _longLivedReads = [];
     private readonly Dictionary<string, ILockHolder> _lockHolders = [];
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _lastRevision = 1;
     private long _requestedCompactRevision;
-    private BackupWorkload? _backups;
+    private BackupWorkload? _backupWorkload;
     private Task? _finishTask;
 
     /// <inheritdoc/>
@@ -92,12 +92,12 @@ public sealed class KeyValueWorkload : Workload
     public override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        foreach (LongLivedRead view in _views.Where(view => view.Member == member))
-            view.Dispose();
-        _views.RemoveAll(view => view.Member == member);
-        _backups?.Close(member);
-        if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) open))
-            _ = open.Store.DisposeAsync().AsTask();
+        foreach (LongLivedRead longLivedRead in _longLivedReads.Where(longLivedRead => longLivedRead.Member == member))
+            longLivedRead.Dispose();
+        _longLivedReads.RemoveAll(longLivedRead => longLivedRead.Member == member);
+        _backupWorkload?.CloseCounter(member);
+        if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) openStore))
+            _ = openStore.Store.DisposeAsync().AsTask();
 
         // Dispose of the state machine directly, because the store would wait for readers of the dead process.
         ((KeyValueStateMachine)machine).Dispose();
@@ -149,7 +149,7 @@ public sealed class KeyValueWorkload : Workload
             ["erase"] => ErasureWorkload.EraseAsync(node),
             // The condition never holds, so the log grows and the store does not.
             ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {IncompressibleText(random, ParseLong(bytes))} :"),
-            ["verify"] => VerifyAsync(node),
+            ["verify"] => VerifyStoreAsync(node),
             ["hold", var millis] => KeepViewOpenAsync(node, NowMicros + (1000 * ParseLong(millis))),
             _ => throw new FormatException($"'{words}' is not a valid client action."),
         };
@@ -160,8 +160,8 @@ public sealed class KeyValueWorkload : Workload
     {
         ArgumentNullException.ThrowIfNull(node);
         string client = FormattableString.Invariant($"p{node.Id}");
-        string put = FormattableString.Invariant($"put probe {client}.{NowMicros}");
-        return await CallAsync(client, node, put).ConfigureAwait(false) is not null
+        string putCallText = FormattableString.Invariant($"put probe {client}.{NowMicros}");
+        return await CallAsync(client, node, putCallText).ConfigureAwait(false) is not null
             && await CallAsync(client, node, "get probe").ConfigureAwait(false) is not null;
     }
 
@@ -175,21 +175,21 @@ public sealed class KeyValueWorkload : Workload
             FailRunOnError(_finishTask = Application.FinishAsync());
         if (_finishTask is { IsCompletedSuccessfully: false })
             return false;
-        long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        WaitingFor = !ErasureWorkload.IsSettled() ? "an erasure"
+        long revision = Nodes.Where(node => node.IsWorking).Max(node => MachineOf(node).Store.Revision);
+        AwaitedCondition = !ErasureWorkload.IsSettled() ? "an erasure"
             : _watchers.Find(watcher => watcher.NextRevision != revision + 1) is { } laggingWatcher
                 ? $"a watch that expects revision {laggingWatcher.NextRevision}"
             : !HaveLeasesExpired() ? "leases to expire"
-            : _backups?.IsFullySaved() == false ? "a backup"
-            : !TrustedMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures)) ? "a compaction"
+            : _backupWorkload?.IsFullyBackedUp() == false ? "a backup"
+            : !TrustedMembers().All(node => StoreFeatureSetup.IsHistoryBounded(MachineOf(node).Store, StoreFeatures)) ? "a compaction"
             : null;
-        return WaitingFor is null;
+        return AwaitedCondition is null;
     }
 
     /// <inheritdoc/>
     public override string Fingerprint(SimulatedNode node)
     {
-        using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
+        using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
         snapshot.TryHash(0, out uint hash);
         return string.Create(CultureInfo.InvariantCulture, $"{snapshot.Revision}:{hash:X8}");
     }
@@ -200,21 +200,21 @@ public sealed class KeyValueWorkload : Workload
         List<string> violations = [.. ErasureWorkload.FindViolations()];
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
-            Record(CaptureState(node));
+            RecordEvent(CaptureState(node));
             violations.AddRange([.. FindLeftoverKeys(node, LeaseLockClient.Prefix), .. FindLeftoverKeys(node, ExpiringKeyClient.Prefix)]);
-            violations.AddRange(OutcomeWorkload.FindViolations(Machine(node).Store));
+            violations.AddRange(OutcomeWorkload.FindViolations(MachineOf(node).Store));
             if (!HasEverDiverged && !HasQuota)
-                violations.AddRange(StoreFeatureSetup.CheckHistory(Machine(node).Store, CompactRevisionMax));
-            violations.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
+                violations.AddRange(StoreFeatureSetup.CheckHistory(MachineOf(node).Store, CompactRevisionMax));
+            violations.AddRange(MachineOf(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
-        const long Total = StoreActionGenerator.AccountCount * StoreActionGenerator.OpeningBalance;
+        const long TotalBalance = StoreActionGenerator.AccountCount * StoreActionGenerator.OpeningBalance;
         IHistoryChecker[] extraCheckers =
-            [new TransferSum(AccountPrefix, Total), new CounterTotal(CounterPrefix), new LockSafety(LockPrefix, FencedKeyPrefix)];
+            [new TransferSum(AccountPrefix, TotalBalance), new CounterTotal(CounterPrefix), new LockSafety(LockPrefix, FencedKeyPrefix)];
         IReadOnlyList<IHistoryChecker> standardCheckers = HistoryCheckers.All;
         IReadOnlyList<string> historyViolations = HistoryCheckers.Check(History, [.. standardCheckers, .. extraCheckers]);
         IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
         if (violations.Count + historyViolations.Count == 0)
-            _backups?.Verify();
+            _backupWorkload?.Verify();
         return [.. violations, .. historyViolations];
     }
 
@@ -223,8 +223,8 @@ public sealed class KeyValueWorkload : Workload
     {
         // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
         if (node is { IsWorking: true })
-            _ = Store(node);
-        _backups?.UpdateObjectIntegrity();
+            _ = StoreOf(node);
+        _backupWorkload?.UpdateObjectIntegrity();
     }
 
     internal override Scenario ExtendScenario(Scenario scenario) =>
@@ -236,7 +236,7 @@ public sealed class KeyValueWorkload : Workload
     // Disposing of the store would do the same, but would also close the state machine while the simulated member still runs.
     internal override async Task DrainAsync(SimulatedNode node)
     {
-        KeyValueStore store = Store(node);
+        KeyValueStore store = StoreOf(node);
         TimeSpan timeout = TimeSpan.FromSeconds(1);
         await (Application?.StopAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
         await Task.WhenAll(store.SnapshotObjectsAsync(), ((Leases.StoreLeases)store.Leases).SaveDeadlinesAsync(timeout))
@@ -244,7 +244,7 @@ public sealed class KeyValueWorkload : Workload
         await (store.Backups?.SaveFinalBackupAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
     }
 
-    internal void Record(Func<long, HistoryEvent> createEvent) => History.Add(createEvent(NowMicros));
+    internal void RecordEvent(Func<long, HistoryEvent> createEvent) => History.Add(createEvent(NowMicros));
 
     internal Task PauseAsync(long micros) => DelayAsync(micros);
 
@@ -266,17 +266,17 @@ public sealed class KeyValueWorkload : Workload
     /// <summary>Records that a client has acquired a lock, and checks mutual exclusion and the order of fencing tokens.</summary>
     internal void RecordLockAcquired(string name, ILockHolder holder)
     {
-        if (_lockHolders.TryGetValue(name, out ILockHolder? previous))
+        if (_lockHolders.TryGetValue(name, out ILockHolder? previousHolder))
         {
-            if (previous.HoldsLock)
+            if (previousHolder.HoldsLock)
             {
                 throw new SimulationException(
-                    $"Lock {name} has two holders: the previous holder, with token {previous.FencingToken}, may still consider the lock held.");
+                    $"Lock {name} has two holders: the previous holder, with token {previousHolder.FencingToken}, may still consider the lock held.");
             }
-            if (holder.FencingToken <= previous.FencingToken)
+            if (holder.FencingToken <= previousHolder.FencingToken)
             {
                 throw new SimulationException(
-                    $"Fencing tokens of lock {name} must increase, but token {holder.FencingToken} follows token {previous.FencingToken}.");
+                    $"Fencing tokens of lock {name} must increase, but token {holder.FencingToken} follows token {previousHolder.FencingToken}.");
             }
         }
         _lockHolders[name] = holder;
@@ -288,13 +288,13 @@ public sealed class KeyValueWorkload : Workload
     internal SimulatedNode NextMember(SimulatedNode node) => Nodes[(int)(node.Id.Value % Nodes.Count)];
 
     /// <summary>Returns the store of a member's current process, and opens it if necessary.</summary>
-    internal KeyValueStore Store(SimulatedNode node)
+    internal KeyValueStore StoreOf(SimulatedNode node)
     {
-        if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) cached) && cached.Requests == node.Requests)
-            return cached.Store;
+        if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) cachedStore) && cachedStore.Requests == node.Requests)
+            return cachedStore.Store;
         KeyValueStore store = KeyValueStore.Over(
-            node.Requests!, Machine(node), CreateStoreOptions(node, _backups?.Environment.Target.Keys.ForNextProcess()));
-        StoreFeatureSetup.LimitResponses(Machine(node), StoreFeatures);
+            node.Requests!, MachineOf(node), CreateStoreOptions(node, _backupWorkload?.Environment.Target.Keys.KeysForNextProcess()));
+        StoreFeatureSetup.LimitResponses(MachineOf(node), StoreFeatures);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
@@ -306,35 +306,36 @@ public sealed class KeyValueWorkload : Workload
         HistoryBytesMax = HasHistoryBound ? StoreFeatureSetup.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         StoreBytesMax = Application?.StoreBytesMax ?? 0,
-        Backup = _backups?.Environment.CreateOptions(node),
+        Backup = _backupWorkload?.Environment.CreateOptions(node),
         BackupEncryptionKey = keys?.Current,
         PreviousBackupEncryptionKey = keys?.Previous,
-        TimeProvider = _backups?.Environment.CreateClock(node) ?? TimeProvider.System,
+        TimeProvider = _backupWorkload?.Environment.CreateClock(node) ?? TimeProvider.System,
         LeaseTimeProvider = node.Requests!.Time,
     };
 
     private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
     {
         if (step is ["on", var streamMode, .. var keys])
-            _backups = new BackupWorkload(this, canSeek: streamMode == "seeks", keys.FirstOrDefault(), StoreFeatureSetup.SessionsMax(StoreFeatures));
+            _backupWorkload = new BackupWorkload(
+                this, canSeek: streamMode == "seeks", keys.FirstOrDefault(), StoreFeatureSetup.SessionsMax(StoreFeatures));
         else
-            _backups?.RunAction(step, node, Store(node), random);
+            _backupWorkload?.RunAction(step, node, StoreOf(node), random);
         return Task.CompletedTask;
     }
 
     // The leader expires the leases, and any member can become the leader, so each needs an open store.
     private bool HaveLeasesExpired()
     {
-        bool haveExpired = true;
+        bool haveLeasesExpired = true;
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
-            _ = Store(node);
-            haveExpired &= !LeaseHolder.HasAnyLease(Machine(node).Store);
+            _ = StoreOf(node);
+            haveLeasesExpired &= !LeaseHolder.HasAnyLease(MachineOf(node).Store);
         }
-        return haveExpired;
+        return haveLeasesExpired;
     }
 
-    private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
+    private static KeyValueStateMachine MachineOf(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 
     private static string IncompressibleText(SplittableRandom random, long length) =>
         string.Concat(Enumerable.Range(0, (int)length / 16).Select(_ => random.NextUInt64().ToString("x16", CultureInfo.InvariantCulture)));
@@ -343,12 +344,12 @@ public sealed class KeyValueWorkload : Workload
 
     private static Func<long, HistoryEvent> CaptureState(SimulatedNode node)
     {
-        using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
+        using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
         snapshot.TryHash(0, out uint hash);
-        Storage.Mvcc.RangeResult all = snapshot.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1] });
+        Storage.Mvcc.RangeResult allKeys = snapshot.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1] });
         KeyValuePair<string, string>[] pairs =
         [
-            .. all.Items.Select(pair => KeyValuePair.Create(Text(pair.Key), Text(pair.Value))).Where(
+            .. allKeys.Items.Select(pair => KeyValuePair.Create(DecodeUtf8(pair.Key), DecodeUtf8(pair.Value))).Where(
                 pair => !LeaseLockClient.IsExcludedFromHistory(pair.Key)),
         ];
         long revision = snapshot.Revision;
@@ -358,13 +359,13 @@ public sealed class KeyValueWorkload : Workload
     // All leases have expired by now, so their keys must be gone.
     private static string[] FindLeftoverKeys(SimulatedNode node, string prefix)
     {
-        using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
+        using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
         KeyRange keys = KeyRange.Prefix(prefix);
-        Storage.Mvcc.RangeResult leftover = snapshot.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value });
-        return [.. leftover.Items.Select(pair => $"member {node.Id}: {Text(pair.Key)} outlived its lease")];
+        Storage.Mvcc.RangeResult leftoverKeys = snapshot.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value });
+        return [.. leftoverKeys.Items.Select(pair => $"member {node.Id}: {DecodeUtf8(pair.Key)} outlived its lease")];
     }
 
-    private static string Text(ReadOnlyMemory<byte> bytes) => System.Text.Encoding.UTF8.GetString(bytes.Span);
+    private static string DecodeUtf8(ReadOnlyMemory<byte> bytes) => System.Text.Encoding.UTF8.GetString(bytes.Span);
 
     private StoreWatcher AddWatcher(string name, string pauseMicros)
     {
@@ -383,56 +384,57 @@ public sealed class KeyValueWorkload : Workload
         StoreCall call = StoreCall.Parse(text);
         if (!node.IsWorking)
             return null;
-        ResponseTrustTracker trust = CreateTrustTracker(node);
-        Record(at => new CallStarted(at, client, call));
-        Task<StoreAnswer> request = StoreCalls.AskAsync(Store(node), call);
+        ResponseTrustTracker trustTracker = CreateTrustTracker(node);
+        RecordEvent(at => new CallStarted(at, client, call));
+        Task<StoreAnswer> request = StoreCalls.AskAsync(StoreOf(node), call);
         // Many calls fail while members restart, so inspect the exception instead of rethrowing it.
         await WaitForTaskOrProcessExitAsync(request, node).ConfigureAwait(false);
         if (!request.IsCompletedSuccessfully)
         {
             if (request.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
                 OnDamageFound(node);
-            bool mayHaveHappened = request.IsCompleted ? MayHaveHappened(request.Exception!.InnerException!, call, trust) : !call.IsReadOnly;
-            Record(at => FailureEvent(at, mayHaveHappened));
+            bool mayHaveHappened = request.IsCompleted ? MayHaveHappened(request.Exception!.InnerException!, call, trustTracker) : !call.IsReadOnly;
+            RecordEvent(at => FailureEvent(at, mayHaveHappened));
             return null;
         }
         StoreAnswer response = await request.ConfigureAwait(false);
-        trust.OnResponse();
-        Record(at => trust.IsTrusted ? new CallAnswered(at, client, response) : FailureEvent(at, !call.IsReadOnly));
-        if (!trust.IsTrusted)
+        trustTracker.OnResponse();
+        RecordEvent(at => trustTracker.IsTrusted ? new CallAnswered(at, client, response) : FailureEvent(at, !call.IsReadOnly));
+        if (!trustTracker.IsTrusted)
             return null;
         RecordResponse(call, response);
         Cluster.FeatureExercised?.Invoke(ExercisedFeature.Keys);
         return response;
 
         HistoryEvent FailureEvent(long at, bool mayHaveHappened) =>
-            mayHaveHappened && !trust.IsTrusted ? new CallMisled(at, client) : new CallFailed(at, client, mayHaveHappened);
+            mayHaveHappened && !trustTracker.IsTrusted ? new CallMisled(at, client) : new CallFailed(at, client, mayHaveHappened);
     }
 
     // Waits for the task, or until the member's process is gone. In that case the task may never complete.
     internal static async Task WaitForTaskOrProcessExitAsync(Task request, SimulatedNode node)
     {
-        TaskCompletionSource finished = new();
-        void End() => finished.TrySetResult();
-        node.ProcessExited += End;
-        _ = request.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-        await finished.Task.ConfigureAwait(false);
-        node.ProcessExited -= End;
+        TaskCompletionSource completion = new();
+        void SignalCompletion() => completion.TrySetResult();
+        node.ProcessExited += SignalCompletion;
+        _ = request.ContinueWith(
+            _ => SignalCompletion(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        await completion.Task.ConfigureAwait(false);
+        node.ProcessExited -= SignalCompletion;
     }
 
     // Whether a failed call may have taken effect. An exception that the store must never throw fails the run.
-    private bool MayHaveHappened(Exception error, StoreCall call, ResponseTrustTracker trust)
+    private bool MayHaveHappened(Exception error, StoreCall call, ResponseTrustTracker trustTracker)
     {
         bool? mayHaveHappened = error switch
         {
             SimulationException => null,
-            _ when !trust.IsTrusted => !call.IsReadOnly,
+            _ when !trustTracker.IsTrusted => !call.IsReadOnly,
             RaftKvException storeError => storeError.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
-            CompactedException { DroppedKey: { } key } dropped when dropped.RequestedRevision == call.AtRevision
+            CompactedException { DroppedKey: { } key } droppedKeyError when droppedKeyError.RequestedRevision == call.AtRevision
                 && (key.StartsWith(Backups.BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeyLayout.RootPrefix, StringComparison.Ordinal)) => false,
-            CompactedException compacted when compacted.RequestedRevision == call.AtRevision
-                && call.AtRevision < (HasHistoryBound || HasQuota ? compacted.CompactedRevision : CompactRevisionMax) => false,
+            CompactedException compactedError when compactedError.RequestedRevision == call.AtRevision
+                && call.AtRevision < (HasHistoryBound || HasQuota ? compactedError.CompactedRevision : CompactRevisionMax) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };
@@ -448,8 +450,8 @@ public sealed class KeyValueWorkload : Workload
             _lastSeenValues[get.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
         else if (call is { IsTransaction: false, Then: [{ Kind: StoreStepKind.Put } put] })
             _lastSeenValues[put.Key] = put.Text;
-        else if (call is { Else: [{ Kind: StoreStepKind.Get } seen] } && !response.Succeeded)
-            _lastSeenValues[seen.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
+        else if (call is { Else: [{ Kind: StoreStepKind.Get } elseGetStep] } && !response.Succeeded)
+            _lastSeenValues[elseGetStep.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
     }
 
     private async Task OpenAccountsAsync(string client, SimulatedNode node)
@@ -465,10 +467,10 @@ public sealed class KeyValueWorkload : Workload
 
     private async Task TransferFundsAsync(string client, SimulatedNode node, string from, string to, long amount)
     {
-        StoreAnswer? seen = await CallAsync(client, node, $"range {AccountPrefix} {AccountRangeEnd}").ConfigureAwait(false);
-        if (seen is null || from == to)
+        StoreAnswer? readResponse = await CallAsync(client, node, $"range {AccountPrefix} {AccountRangeEnd}").ConfigureAwait(false);
+        if (readResponse is null || from == to)
             return;
-        Dictionary<string, string> balances = new(StoreAnswer.Pairs(seen.Results[0]));
+        Dictionary<string, string> balances = new(StoreAnswer.Pairs(readResponse.Results[0]));
         if (balances.Count == 0 || ParseLong(balances[from]) < amount)
             return;
         string change = FormattableString.Invariant(
@@ -478,13 +480,13 @@ public sealed class KeyValueWorkload : Workload
 
     private async Task IncrementCounterAsync(string client, SimulatedNode node, string counter)
     {
-        StoreAnswer? seen = await CallAsync(client, node, $"get {counter}").ConfigureAwait(false);
-        if (seen is null)
+        StoreAnswer? readResponse = await CallAsync(client, node, $"get {counter}").ConfigureAwait(false);
+        if (readResponse is null)
             return;
-        string before = seen.Results[0];
-        long after = 1 + (before == StoreAnswer.Value(null) ? 0 : ParseLong(before));
-        string increment = FormattableString.Invariant($"txn {counter}={before} ? put {counter} {after} :");
-        await CallAsync(client, node, increment).ConfigureAwait(false);
+        string oldValue = readResponse.Results[0];
+        long newValue = 1 + (oldValue == StoreAnswer.Value(null) ? 0 : ParseLong(oldValue));
+        string incrementCallText = FormattableString.Invariant($"txn {counter}={oldValue} ? put {counter} {newValue} :");
+        await CallAsync(client, node, incrementCallText).ConfigureAwait(false);
     }
 
     // Acquires a lock, makes a few fenced writes, and releases it. If another client holds the lock, this breaks that hold instead. It also releases
@@ -500,11 +502,11 @@ public sealed class KeyValueWorkload : Workload
         }
         else
         {
-            for (int write = 1; response is { Succeeded: true } && write <= FencedWritesPerLock; write++)
+            for (int writeNumber = 1; response is { Succeeded: true } && writeNumber <= FencedWritesPerLock; writeNumber++)
             {
                 await DelayAsync(random.Next(LockStepDelayMicrosMax)).ConfigureAwait(false);
-                string put = FormattableString.Invariant($"put {FencedKeyPrefix}{name} {token}.{write}");
-                response = await CallAsync(client, node, $"txn {key}={token} ? {put} : get {key}").ConfigureAwait(false);
+                string putCallText = FormattableString.Invariant($"put {FencedKeyPrefix}{name} {token}.{writeNumber}");
+                response = await CallAsync(client, node, $"txn {key}={token} ? {putCallText} : get {key}").ConfigureAwait(false);
             }
             if (random.Chance(0.2))
                 return;
@@ -513,9 +515,9 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // Verifies the store as a full backup does.
-    private Task VerifyAsync(SimulatedNode node)
+    private Task VerifyStoreAsync(SimulatedNode node)
     {
-        using StoreBackup checkpoint = Machine(node).Store.BeginBackup();
+        using StoreBackup checkpoint = MachineOf(node).Store.BeginBackup();
         try
         {
             if (checkpoint.FindDefects(progress: null).Count > 0)
@@ -530,37 +532,37 @@ public sealed class KeyValueWorkload : Workload
 
     private void OnDamageFound(SimulatedNode node)
     {
-        MvccStore damaged = Machine(node).Store;
-        OnDamageFound(node, () => Machine(node).Store != damaged);
+        MvccStore damagedStore = MachineOf(node).Store;
+        OnDamageFound(node, () => MachineOf(node).Store != damagedStore);
     }
 
     // A reader's view must stay the same across writes, compactions and checkpoints.
-    private async Task KeepViewOpenAsync(SimulatedNode node, long end)
+    private async Task KeepViewOpenAsync(SimulatedNode node, long endMicros)
     {
-        LongLivedRead view = new(node, Machine(node).Store);
-        _views.Add(view);
+        LongLivedRead longLivedRead = new(node, MachineOf(node).Store);
+        _longLivedReads.Add(longLivedRead);
         try
         {
-            for (view.VerifyUnchanged(); NowMicros < end && view.IsOpen; view.VerifyUnchanged())
+            for (longLivedRead.VerifyUnchanged(); NowMicros < endMicros && longLivedRead.IsOpen; longLivedRead.VerifyUnchanged())
                 await DelayAsync(PollMicros).ConfigureAwait(false);
         }
         catch (StorageException error) when (IsDamaged(node) || node.Disk.IsOff || error is StorageFailedException)
         {
             // A read may fail because of injected damage, a power failure, or an earlier failed flush.
         }
-        if (_views.Remove(view))
-            view.Dispose();
+        if (_longLivedReads.Remove(longLivedRead))
+            longLivedRead.Dispose();
     }
 
     internal async Task CompactAsync(SimulatedNode node, long revision)
     {
         _requestedCompactRevision = Math.Max(_requestedCompactRevision, revision);
-        ResponseTrustTracker trust = CreateTrustTracker(node);
+        ResponseTrustTracker trustTracker = CreateTrustTracker(node);
         try
         {
-            await Store(node).CompactAsync(revision).ConfigureAwait(false);
+            await StoreOf(node).CompactAsync(revision).ConfigureAwait(false);
         }
-        catch (Exception error) when (!trust.IsTrusted && error is not SimulationException)
+        catch (Exception error) when (!trustTracker.IsTrusted && error is not SimulationException)
         {
             // A member whose state the simulator has corrupted may fail in any way.
         }

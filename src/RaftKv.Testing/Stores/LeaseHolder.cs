@@ -14,30 +14,30 @@ namespace RaftKv.Testing.Stores;
 /// has passed, measured from the start of the last successful request.
 /// </summary>
 /// <param name="workload">The workload that runs the client.</param>
-/// <param name="id">The lease's ID, which is never reused.</param>
+/// <param name="leaseId">The lease's ID, which is never reused.</param>
 /// <param name="ttlMillis">The lease's time to live.</param>
-internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long ttlMillis)
+internal sealed class LeaseHolder(KeyValueWorkload workload, long leaseId, long ttlMillis)
 {
     private const long PollMicros = 20_000;
     private const long RenewalLatenessMicrosMax = 300_000;
-    private const long Never = -1L << 60;
+    private const long NeverRenewed = -1L << 60;
     private const byte LeaseBlobKind = 1;
 
-    private readonly byte[] _leaseBlobName = LeaseBlobName(id);
+    private readonly byte[] _leaseBlobName = LeaseBlobName(leaseId);
 
     // An applied index at which a member had the lease. Every member at or past that index must have it too.
     private LogIndex? _firstSeenIndex;
 
     // The start of the last successful grant or renewal. _clockScale scales the lifetime by the fastest clock, as a real holder must allow for drift.
-    private long _renewedAt = Never;
-    private long _grantedMicros;
+    private long _renewedAt = NeverRenewed;
+    private long _grantedTtlMicros;
     private double _clockScale = 1;
 
     // Suspends the checks, because a diverged leader may expire leases wrongly.
     private bool _isCheckSuspended;
 
     /// <summary>The time until which the holder may assume that the lease is alive.</summary>
-    public long ValidUntil => _renewedAt + (long)(_grantedMicros * _clockScale);
+    public long ValidUntilMicros => _renewedAt + (long)(_grantedTtlMicros * _clockScale);
 
     /// <summary>Whether a store still has any lease. At the end of a run, all must have expired.</summary>
     public static bool HasAnyLease(MvccStore store)
@@ -49,32 +49,32 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long ttlMi
     public async Task GrantAndRenewAsync(SimulatedNode node, SplittableRandom random)
     {
         bool isGranted = await GrantAsync(node).ConfigureAwait(false);
-        for (int renewals = random.Next(6); isGranted && renewals > 0; renewals--)
+        for (int renewalsLeft = random.Next(6); isGranted && renewalsLeft > 0; renewalsLeft--)
         {
             await CheckAliveUntilAsync(workload.Now + random.Next(ttlMillis * 900)).ConfigureAwait(false);
             node = workload.NextMember(node);
             await KeepAliveAsync(node).ConfigureAwait(false);
         }
         // Renew at the deadline or slightly after it, to race with the expiry.
-        await CheckAliveUntilAsync(ValidUntil + random.Next(RenewalLatenessMicrosMax)).ConfigureAwait(false);
+        await CheckAliveUntilAsync(ValidUntilMicros + random.Next(RenewalLatenessMicrosMax)).ConfigureAwait(false);
         await KeepAliveAsync(workload.NextMember(node)).ConfigureAwait(false);
-        await CheckAliveUntilAsync(ValidUntil).ConfigureAwait(false);
+        await CheckAliveUntilAsync(ValidUntilMicros).ConfigureAwait(false);
     }
 
     public Task<bool> GrantAsync(SimulatedNode node) =>
-        TryCallAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(ttlMillis), id));
+        TryCallAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(ttlMillis), leaseId));
 
     public async Task KeepAliveAsync(SimulatedNode node)
     {
         if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
-            await TryCallAsync(node, leases => leases.KeepAliveAsync(id)).ConfigureAwait(false);
+            await TryCallAsync(node, leases => leases.KeepAliveAsync(leaseId)).ConfigureAwait(false);
     }
 
     private async Task<bool> TryCallAsync(SimulatedNode node, Func<ILeases, ValueTask<LeaseGrant>> call)
     {
         long requestedAt = workload.Now;
-        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
-        Task<LeaseGrant> response = call(workload.Store(node).Leases).AsTask();
+        ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
+        Task<LeaseGrant> response = call(workload.StoreOf(node).Leases).AsTask();
         // The lifetime counts from the start of the request, so track the clocks while waiting.
         while (!response.IsCompleted)
         {
@@ -85,27 +85,28 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long ttlMi
         {
             Exception error = response.Exception!.GetBaseException();
             _isCheckSuspended |= !workload.AreAllMembersTrusted;
-            bool expiredEarly = error is RaftKvException { Error: RaftKvError.LeaseNotFound } && workload.Now < ValidUntil && !_isCheckSuspended;
-            bool isExpected = !trust.IsTrusted || (error is RaftKvException or ObjectDisposedException && !expiredEarly);
-            return isExpected ? false : throw new SimulationException($"A request for lease {id} failed unexpectedly: {error}");
+            bool expiredEarly = error is RaftKvException { Error: RaftKvError.LeaseNotFound } && workload.Now < ValidUntilMicros
+                && !_isCheckSuspended;
+            bool isExpected = !trustTracker.IsTrusted || (error is RaftKvException or ObjectDisposedException && !expiredEarly);
+            return isExpected ? false : throw new SimulationException($"A request for lease {leaseId} failed unexpectedly: {error}");
         }
-        if (!trust.IsTrusted)
+        if (!trustTracker.IsTrusted)
             return false;
         workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Leases);
-        _grantedMicros = (long)(await response.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
+        _grantedTtlMicros = (long)(await response.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
         (_renewedAt, _clockScale) = (requestedAt, Math.Min(_clockScale, workload.FastestClockScale));
         return true;
     }
 
     /// <summary>Waits, and checks that no member expires the lease early.</summary>
-    public async Task CheckAliveUntilAsync(long until)
+    public async Task CheckAliveUntilAsync(long untilMicros)
     {
-        while (workload.Now < until)
+        while (workload.Now < untilMicros)
         {
             _clockScale = Math.Min(_clockScale, workload.FastestClockScale);
-            if (workload.Now < ValidUntil)
+            if (workload.Now < ValidUntilMicros)
                 CheckNotExpired();
-            await workload.PauseAsync(Math.Min(PollMicros, until - workload.Now)).ConfigureAwait(false);
+            await workload.PauseAsync(Math.Min(PollMicros, untilMicros - workload.Now)).ConfigureAwait(false);
         }
     }
 
@@ -117,14 +118,14 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long ttlMi
         foreach (SimulatedNode node in workload.TrustedMembers())
         {
             KeyValueStateMachine machine = (KeyValueStateMachine)node.Machine!;
-            LogIndex applied = machine.Applied.Index;
+            LogIndex appliedIndex = machine.Applied.Index;
             try
             {
                 using MvccReadTransaction view = machine.Store.BeginRead();
                 if (view.GetBlob(_leaseBlobName) is not null)
-                    _firstSeenIndex ??= applied;
-                else if (applied >= _firstSeenIndex)
-                    throw new SimulationException($"Member {node.Id} expired lease {id} while its holder could still consider it valid.");
+                    _firstSeenIndex ??= appliedIndex;
+                else if (appliedIndex >= _firstSeenIndex)
+                    throw new SimulationException($"Member {node.Id} expired lease {leaseId} while its holder could still consider it valid.");
             }
             catch (StorageFailedException) when (node.Disk.IsOff)
             {
@@ -134,11 +135,11 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long ttlMi
     }
 
     // The name of the lease's record, as specified in docs/format.md.
-    private static byte[] LeaseBlobName(long id)
+    private static byte[] LeaseBlobName(long leaseId)
     {
         byte[] name = new byte[9];
         name[0] = LeaseBlobKind;
-        BinaryPrimitives.WriteInt64BigEndian(name.AsSpan(1), id);
+        BinaryPrimitives.WriteInt64BigEndian(name.AsSpan(1), leaseId);
         return name;
     }
 }

@@ -12,17 +12,17 @@ namespace RaftKv.Testing.Stores;
 /// </summary>
 /// <param name="workload">The workload that runs the client.</param>
 /// <param name="name">The lock's name.</param>
-/// <param name="id">The lease's ID, which is never reused.</param>
+/// <param name="leaseId">The lease's ID, which is never reused.</param>
 /// <param name="ttlMillis">The lease's time to live.</param>
-internal sealed class LeaseLockClient(KeyValueWorkload workload, string name, long id, long ttlMillis) : ILockHolder
+internal sealed class LeaseLockClient(KeyValueWorkload workload, string name, long leaseId, long ttlMillis) : ILockHolder
 {
     /// <summary>The prefix of the lock keys. It sorts after all keys that other clients read.</summary>
     public const string Prefix = "~mutex/";
 
     private const long PollMicros = 100_000;
 
-    private readonly LeaseHolder _lease = new(workload, id, ttlMillis);
-    private readonly string _key = FormattableString.Invariant($"{Prefix}{name}/{id:x}");
+    private readonly LeaseHolder _lease = new(workload, leaseId, ttlMillis);
+    private readonly string _key = FormattableString.Invariant($"{Prefix}{name}/{leaseId:x}");
     private bool _isReleased;
 
     /// <summary>
@@ -34,22 +34,23 @@ internal sealed class LeaseLockClient(KeyValueWorkload workload, string name, lo
     public long FencingToken { get; private set; }
 
     /// <inheritdoc/>
-    public bool HoldsLock => !_isReleased && FencingToken > 0 && workload.Now < _lease.ValidUntil;
+    public bool HoldsLock => !_isReleased && FencingToken > 0 && workload.Now < _lease.ValidUntilMicros;
 
     public async Task AcquireAndReleaseAsync(SimulatedNode node, SplittableRandom random)
     {
         if (!await _lease.GrantAsync(node).ConfigureAwait(false))
             return;
-        Transaction createLockKey = Transaction.When(Compare.Version(_key).Equal(0)).Then(Operation.Put(_key, "", new PutOptions { Lease = id }));
+        Transaction createLockKey = Transaction.When(Compare.Version(_key).Equal(0)).Then(
+            Operation.Put(_key, "", new PutOptions { Lease = leaseId }));
         if (await TryCallAsync(node, store => store.TransactAsync(createLockKey)).ConfigureAwait(false) is null)
             return;
-        while (workload.Now < _lease.ValidUntil && !await TryAcquireAsync(node).ConfigureAwait(false))
+        while (workload.Now < _lease.ValidUntilMicros && !await TryAcquireAsync(node).ConfigureAwait(false))
         {
             await _lease.CheckAliveUntilAsync(workload.Now + PollMicros).ConfigureAwait(false);
             node = workload.NextMember(node);
             await _lease.KeepAliveAsync(node).ConfigureAwait(false);
         }
-        for (int renewals = random.Next(4); HoldsLock && renewals > 0; renewals--)
+        for (int renewalsLeft = random.Next(4); HoldsLock && renewalsLeft > 0; renewalsLeft--)
         {
             await _lease.CheckAliveUntilAsync(workload.Now + random.Next(ttlMillis * 600)).ConfigureAwait(false);
             await _lease.KeepAliveAsync(node = workload.NextMember(node)).ConfigureAwait(false);
@@ -62,12 +63,13 @@ internal sealed class LeaseLockClient(KeyValueWorkload workload, string name, lo
 
     private async Task<bool> TryAcquireAsync(SimulatedNode node)
     {
-        RangeOptions oldestOnly = new() { SortBy = SortBy.CreateRevision, Limit = 1 };
+        RangeOptions oldestKeyOptions = new() { SortBy = SortBy.CreateRevision, Limit = 1 };
         KeyRange waitQueue = KeyRange.Prefix(FormattableString.Invariant($"{Prefix}{name}/"));
-        RangeResult? found = await TryCallAsync(node, store => store.RangeAsync(waitQueue, oldestOnly)).ConfigureAwait(false);
-        if (found is not { Items: [var oldest] } || Encoding.UTF8.GetString(oldest.Key.Span) != _key || workload.Now >= _lease.ValidUntil)
+        RangeResult? rangeResult = await TryCallAsync(node, store => store.RangeAsync(waitQueue, oldestKeyOptions)).ConfigureAwait(false);
+        if (rangeResult is not { Items: [var oldestWaiter] } || Encoding.UTF8.GetString(oldestWaiter.Key.Span) != _key
+            || workload.Now >= _lease.ValidUntilMicros)
             return false;
-        FencingToken = oldest.CreateRevision;
+        FencingToken = oldestWaiter.CreateRevision;
         workload.RecordLockAcquired(name, this);
         return true;
     }
@@ -77,13 +79,13 @@ internal sealed class LeaseLockClient(KeyValueWorkload workload, string name, lo
     {
         if (!node.IsWorking)
             return null;
-        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
-        Task<T> response = call(workload.Store(node)).AsTask();
+        ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
+        Task<T> response = call(workload.StoreOf(node)).AsTask();
         await ((Task)response).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (response.IsCompletedSuccessfully)
-            return trust.IsTrusted ? await response.ConfigureAwait(false) : null;
+            return trustTracker.IsTrusted ? await response.ConfigureAwait(false) : null;
         Exception error = response.Exception!.GetBaseException();
-        bool isExpected = !trust.IsTrusted || error is RaftKvException or ObjectDisposedException;
+        bool isExpected = !trustTracker.IsTrusted || error is RaftKvException or ObjectDisposedException;
         return isExpected ? null : throw new SimulationException($"A request for lock {name} failed unexpectedly: {error}");
     }
 }

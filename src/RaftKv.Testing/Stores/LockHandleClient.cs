@@ -22,7 +22,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private const string FencePrefix = "~fence/";
     private const long PollMicros = 20_000;
     private const int ContenderCount = 6;
-    private const int Rounds = 3;
+    private const int RoundCount = 3;
     private const long PauseMicros = 500_000;
     private const long CancelAfterMicrosMax = 4_000_000;
 
@@ -31,8 +31,8 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly IRaftNode? _process = node.Requests;
-    private readonly ResponseTrustTracker _trust = workload.CreateTrustTracker(node);
+    private readonly IRaftNode? _initialRaftNode = node.Requests;
+    private readonly ResponseTrustTracker _trustTracker = workload.CreateTrustTracker(node);
     private LockHandle? _handle;
     private bool _isCheckSuspended;
 
@@ -42,7 +42,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     /// <inheritdoc/>
     public bool HoldsLock => _handle is { IsHeld: true } && IsProcessAlive && !_isCheckSuspended;
 
-    private bool IsProcessAlive => node.IsWorking && node.Requests == _process;
+    private bool IsProcessAlive => node.IsWorking && node.Requests == _initialRaftNode;
 
     /// <summary>Runs several tasks on the given members that repeatedly compete for one lock.</summary>
     public static Task ContendAsync(KeyValueWorkload workload, string name, SimulatedNode[] nodes, long ttlMillis, SplittableRandom random)
@@ -51,7 +51,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
 
         async Task RunContenderAsync(SimulatedNode node, SplittableRandom taskRandom)
         {
-            for (int round = 0; round < Rounds; round++)
+            for (int round = 0; round < RoundCount; round++)
             {
                 await new LockHandleClient(workload, name, node, TimeSpan.FromMilliseconds(ttlMillis)).AcquireAndWriteAsync(taskRandom)
                     .ConfigureAwait(false);
@@ -74,12 +74,12 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
             return;
         if (HoldsLock)
             workload.RecordLockAcquired(name, this);
-        for (int writes = 1 + random.Next(4); writes > 0 && HoldsLock; writes--)
+        for (int writesLeft = 1 + random.Next(4); writesLeft > 0 && HoldsLock; writesLeft--)
         {
             await WriteAsync().ConfigureAwait(false);
-            for (long until = workload.Now + random.Next((long)timeToLive.TotalMicroseconds); workload.Now < until
+            for (long untilMicros = workload.Now + random.Next((long)timeToLive.TotalMicroseconds); workload.Now < untilMicros
                 && IsProcessAlive; SuspendCheckIfAssumptionsFail())
-                await workload.PauseAsync(Math.Min(PollMicros, until - workload.Now)).ConfigureAwait(false);
+                await workload.PauseAsync(Math.Min(PollMicros, untilMicros - workload.Now)).ConfigureAwait(false);
         }
         await TryCallAsync(async _ => (object)await _handle.ReleaseAsync().ConfigureAwait(false)).ConfigureAwait(false);
     }
@@ -88,11 +88,11 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     {
         string key = FencePrefix + name;
         string token = FencingToken.ToString(CultureInfo.InvariantCulture);
-        TransactionResult? written = await TryCallAsync(
+        TransactionResult? writeResult = await TryCallAsync(
             _ => _handle!.TransactAsync(Transaction.Always(Operation.Get(key), Operation.Put(key, token)))).ConfigureAwait(false);
-        if (written?.Results[0] is RangeResult { Items: [var before] } && !_isCheckSuspended)
+        if (writeResult?.Results[0] is RangeResult { Items: [var previousEntry] } && !_isCheckSuspended)
         {
-            long previousToken = long.Parse(Encoding.UTF8.GetString(before.Value.Span), CultureInfo.InvariantCulture);
+            long previousToken = long.Parse(Encoding.UTF8.GetString(previousEntry.Value.Span), CultureInfo.InvariantCulture);
             if (previousToken > FencingToken)
             {
                 throw new SimulationException(
@@ -106,7 +106,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     {
         if (!IsProcessAlive)
             return null;
-        Task<T> response = call(workload.Store(node).Locks).AsTask();
+        Task<T> response = call(workload.StoreOf(node).Locks).AsTask();
         while (!response.IsCompleted && IsProcessAlive)
         {
             await Task.WhenAny(response, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
@@ -115,7 +115,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         }
         if (response.IsCompletedSuccessfully)
             return await response.ConfigureAwait(false);
-        if (!response.IsCompleted || response.IsCanceled || !_trust.IsTrusted)
+        if (!response.IsCompleted || response.IsCanceled || !_trustTracker.IsTrusted)
             return null;
         Exception error = response.Exception!.GetBaseException();
         return error is RaftKvException or ObjectDisposedException
@@ -127,6 +127,6 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private void SuspendCheckIfAssumptionsFail()
     {
         double clockScale = node.Conditions.TickMicros / (double)workload.TickMicros;
-        _isCheckSuspended |= !_trust.IsTrusted || !workload.AreAllMembersTrusted || clockScale * ClockRateMin > workload.FastestClockScale;
+        _isCheckSuspended |= !_trustTracker.IsTrusted || !workload.AreAllMembersTrusted || clockScale * ClockRateMin > workload.FastestClockScale;
     }
 }

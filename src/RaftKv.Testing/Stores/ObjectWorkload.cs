@@ -53,10 +53,10 @@ public abstract class ObjectWorkload<TState> : Workload
     public sealed override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        if (_replicas.Remove(member, out Replica? open))
+        if (_replicas.Remove(member, out Replica? openReplica))
         {
-            open.Object.Dispose();
-            _ = open.Store.DisposeAsync().AsTask();
+            openReplica.Object.Dispose();
+            _ = openReplica.Store.DisposeAsync().AsTask();
         }
 
         // Dispose of the state machine directly, because the store would wait for readers of the dead process.
@@ -131,8 +131,8 @@ public abstract class ObjectWorkload<TState> : Workload
     private Replica ReplicaOf(SimulatedNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
-        if (_replicas.TryGetValue(node.Id, out Replica? cached) && cached.RaftNode == node.Requests)
-            return cached;
+        if (_replicas.TryGetValue(node.Id, out Replica? cachedReplica) && cachedReplica.RaftNode == node.Requests)
+            return cachedReplica;
         KeyValueStore store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, ShortTimeoutOptions);
         return _replicas[node.Id] = new Replica(node.Requests!, store, Open(store));
     }
@@ -141,7 +141,7 @@ public abstract class ObjectWorkload<TState> : Workload
     // simulator had corrupted the member in the meantime.
     private async Task ActWithoutCorruptionAsync(SimulatedNode node, SplittableRandom random)
     {
-        node.ActionsBlockingCorruption++;
+        node.CorruptionBlockingActionCount++;
         try
         {
             await TryRunOnReplicaAsync(
@@ -149,7 +149,7 @@ public abstract class ObjectWorkload<TState> : Workload
         }
         finally
         {
-            node.ActionsBlockingCorruption--;
+            node.CorruptionBlockingActionCount--;
         }
     }
 
@@ -158,17 +158,18 @@ public abstract class ObjectWorkload<TState> : Workload
     {
         if (!node.IsWorking)
             return false;
-        ResponseTrustTracker trust = CreateTrustTracker(node);
-        TaskCompletionSource finished = new();
-        void End() => finished.TrySetResult();
-        node.ProcessExited += End;
+        ResponseTrustTracker trustTracker = CreateTrustTracker(node);
+        TaskCompletionSource completion = new();
+        void SignalCompletion() => completion.TrySetResult();
+        node.ProcessExited += SignalCompletion;
         Replica replica = ReplicaOf(node);
         Task request = act(replica);
-        _ = request.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-        await finished.Task.ConfigureAwait(false);
-        node.ProcessExited -= End;
+        _ = request.ContinueWith(
+            _ => SignalCompletion(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        await completion.Task.ConfigureAwait(false);
+        node.ProcessExited -= SignalCompletion;
         replica.Damage ??= request.Exception?.InnerException?.InnerException as StorageException;
-        if (request.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsTrusted)
+        if (request.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trustTracker.IsTrusted)
             await request.ConfigureAwait(false);
         return request.IsCompletedSuccessfully;
     }

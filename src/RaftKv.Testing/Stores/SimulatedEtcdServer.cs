@@ -20,23 +20,23 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
     /// <summary>Returns a response or an error status. Both are null if the member's process ended first.</summary>
     public async Task<(IMessage? Response, Status? Error)> ServeAsync(SimulatedNode node, IMessage request, Metadata? headers)
     {
-        KeyValueStore store = workload.Store(node);
+        KeyValueStore store = workload.StoreOf(node);
         if (!hasSessions && request is OpenSessionRequest)
             return (null, new Status(StatusCode.Unimplemented, "unknown service raftkvpb.Writes"));
         if (headers?.GetValue("hasleader") == "true" && store.Leader is null)
             return (null, EtcdErrorStatus.NoLeader);
-        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
-        Task<IMessage> responseTask = RunAsync(store, request);
+        ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
+        Task<IMessage> responseTask = ExecuteRequestAsync(store, request);
         await KeyValueWorkload.WaitForTaskOrProcessExitAsync(responseTask, node).ConfigureAwait(false);
-        UntrustedResponseCount += trust.IsTrusted ? 0 : 1;
+        UntrustedResponseCount += trustTracker.IsTrusted ? 0 : 1;
         if (responseTask.IsCompletedSuccessfully)
             return (await responseTask.ConfigureAwait(false), null);
         return (null, responseTask.Exception?.InnerException is { } failure ? StatusOf(failure, request) : null);
     }
 
-    private static ResponseHeader Header(OperationResult result) => new() { Revision = result.Revision };
+    private static ResponseHeader CreateHeader(OperationResult result) => new() { Revision = result.Revision };
 
-    private static async Task<IMessage> RunAsync(KeyValueStore store, IMessage request)
+    private static async Task<IMessage> ExecuteRequestAsync(KeyValueStore store, IMessage request)
     {
         switch (request)
         {
@@ -45,16 +45,17 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
             case SessionWrite write:
                 return await WriteInSessionAsync(store, write).ConfigureAwait(false);
             case RangeRequest range:
-                RangeResult found =
+                RangeResult rangeResult =
                     await store.RangeAsync(
                         WireConverter.Range(range.Key, range.RangeEnd), TxnRequestConverter.ToOptions(range)).ConfigureAwait(false);
-                return WireConverter.Range(found, Header(found));
+                return WireConverter.Range(rangeResult, CreateHeader(rangeResult));
             case PutRequest put:
-                PutResult stored = await store.PutAsync(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put)).ConfigureAwait(false);
-                return WireConverter.ToPutResponse(stored, Header(stored));
+                PutResult putResult = await store.PutAsync(
+                    put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put)).ConfigureAwait(false);
+                return WireConverter.ToPutResponse(putResult, CreateHeader(putResult));
             case TxnRequest transaction:
                 TransactionResult txnResult = await store.TransactAsync(TxnRequestConverter.Read(transaction)).ConfigureAwait(false);
-                return TxnResponseConverter.ToResponse(transaction, txnResult, Header(txnResult));
+                return TxnResponseConverter.ToResponse(transaction, txnResult, CreateHeader(txnResult));
             default:
                 throw new SimulationException($"{request.Descriptor.Name} is not simulated.");
         }
@@ -66,13 +67,14 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
         if (write.Put is { } put)
         {
             Operation operation = Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put));
-            PutResult stored = await SessionWriteExecutor.WriteAsync<PutResult>(store, operation, id, default).ConfigureAwait(false);
-            return new SessionResult { Id = write.Id, Put = WireConverter.ToPutResponse(stored, Header(stored)) };
+            PutResult putResult = await SessionWriteExecutor.WriteAsync<PutResult>(store, operation, id, default).ConfigureAwait(false);
+            return new SessionResult { Id = write.Id, Put = WireConverter.ToPutResponse(putResult, CreateHeader(putResult)) };
         }
         TxnRequest transaction = write.Txn ?? throw new SimulationException($"{write.RequestCase} is not simulated.");
-        Operation nested = Operation.Nested(TxnRequestConverter.Read(transaction));
-        TransactionResult txnResult = await SessionWriteExecutor.WriteAsync<TransactionResult>(store, nested, id, default).ConfigureAwait(false);
-        return new SessionResult { Id = write.Id, Txn = TxnResponseConverter.ToResponse(transaction, txnResult, Header(txnResult)) };
+        Operation transactionOperation = Operation.Nested(TxnRequestConverter.Read(transaction));
+        TransactionResult txnResult = await SessionWriteExecutor.WriteAsync<TransactionResult>(
+            store, transactionOperation, id, default).ConfigureAwait(false);
+        return new SessionResult { Id = write.Id, Txn = TxnResponseConverter.ToResponse(transaction, txnResult, CreateHeader(txnResult)) };
     }
 
     private Status StatusOf(Exception failure, IMessage request)

@@ -29,7 +29,7 @@ internal sealed class SimulatedGrpcChannel(
     {
         await workload.PauseAsync(random.Next(LatencyMicrosMax)).ConfigureAwait(false);
         if (!node.IsWorking)
-            throw ConnectionRefused();
+            throw ConnectionRefusedError();
     }
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
@@ -59,21 +59,23 @@ internal sealed class SimulatedGrpcChannel(
     {
     }
 
-    private static HttpRequestException ConnectionRefused() => new(HttpRequestError.ConnectionError, "Connection refused");
+    private static HttpRequestException ConnectionRefusedError() => new(HttpRequestError.ConnectionError, "Connection refused");
 
-    private static RpcException Unavailable(Exception cause) => new(new Status(StatusCode.Unavailable, cause.Message, cause));
+    private static RpcException UnavailableError(Exception cause) => new(new Status(StatusCode.Unavailable, cause.Message, cause));
 
     private async Task<TResponse> CallAsync<TResponse>(IMessage request, CallOptions options)
     {
-        TaskCompletionSource<IMessage> call = new();
+        TaskCompletionSource<IMessage> responseSource = new();
         using CancellationTokenRegistration registration =
-            options.CancellationToken.Register(() => call.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
-        void Fail(RpcException error) => call.TrySetException(error);
+            options.CancellationToken.Register(
+                () => responseSource.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
+        void Fail(RpcException error) => responseSource.TrySetException(error);
         if (node.IsWorking)
-            Send([request], options.Headers, (_, response) => call.TrySetResult(response), (_, error) => Fail(new RpcException(error)), Fail);
+            Send([request], options.Headers, (_, response) => responseSource.TrySetResult(response), (_, error) =>
+                Fail(new RpcException(error)), Fail);
         else
-            ScheduleWithin(LatencyMicrosMax, () => Fail(Unavailable(ConnectionRefused())));
-        return (TResponse)await call.Task.ConfigureAwait(false);
+            ScheduleWithin(LatencyMicrosMax, () => Fail(UnavailableError(ConnectionRefusedError())));
+        return (TResponse)await responseSource.Task.ConfigureAwait(false);
     }
 
     // Sends requests in one message over an established connection.
@@ -95,7 +97,7 @@ internal sealed class SimulatedGrpcChannel(
         void Disconnect() => ScheduleWithin(LatencyMicrosMax, () =>
         {
             onClosed();
-            onDisconnect(Unavailable(new IOException("Connection reset by peer")));
+            onDisconnect(UnavailableError(new IOException("Connection reset by peer")));
         });
 
         async Task ServeAsync(T request)
@@ -104,7 +106,8 @@ internal sealed class SimulatedGrpcChannel(
             if (evictsSession)
             {
                 // Fill the session table from other clients before this client notices that its response is lost.
-                for (int opened = 0; opened < StoreFeatureSetup.SessionsMax(workload.StoreFeatures) && node.IsWorking; opened++)
+                for (int openedSessionCount = 0; openedSessionCount < StoreFeatureSetup.SessionsMax(workload.StoreFeatures)
+                    && node.IsWorking; openedSessionCount++)
                     await api.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
                 Disconnect();
             }
@@ -119,7 +122,7 @@ internal sealed class SimulatedGrpcChannel(
         }
     }
 
-    private void ScheduleWithin(long microsMax, Action arrive) => workload.Cluster.Events.ScheduleAfter(random.Next(microsMax), arrive);
+    private void ScheduleWithin(long microsMax, Action onArrival) => workload.Cluster.Events.ScheduleAfter(random.Next(microsMax), onArrival);
 
     // The stream of writes. The server accepts it with an empty batch.
     private sealed class WriteBatchStream : IClientStreamWriter<WriteBatch>, IAsyncStreamReader<ResultBatch>
@@ -136,7 +139,7 @@ internal sealed class SimulatedGrpcChannel(
                 if (channel.IsListening)
                     _results.Writer.TryWrite(new ResultBatch());
                 else
-                    End(Unavailable(ConnectionRefused()));
+                    FailStream(UnavailableError(ConnectionRefusedError()));
             });
         }
 
@@ -159,7 +162,7 @@ internal sealed class SimulatedGrpcChannel(
                 _headers,
                 (_, result) => Deliver((SessionResult)result),
                 (write, error) => Deliver(new() { Id = write.Id, Failure = new() { Code = (int)error.StatusCode, Message = error.Detail } }),
-                End);
+                FailStream);
             return Task.CompletedTask;
         }
 
@@ -168,6 +171,6 @@ internal sealed class SimulatedGrpcChannel(
 
         private void Deliver(SessionResult result) => _results.Writer.TryWrite(new ResultBatch { Results = { result } });
 
-        private void End(RpcException error) => _results.Writer.TryComplete(error);
+        private void FailStream(RpcException error) => _results.Writer.TryComplete(error);
     }
 }

@@ -12,12 +12,12 @@ internal sealed class SimulatedRemoteClient
     // A meter stays registered until it is disposed of, so the clients of all runs share one.
     private static readonly ClientMetrics Metrics = new();
 
-    private readonly SimulatedEtcdServer _api;
+    private readonly SimulatedEtcdServer _server;
 
     public SimulatedRemoteClient(KeyValueWorkload workload, SplittableRandom random)
     {
         // Without sessions, as with etcd, the client must never repeat a write that may have arrived.
-        _api = new SimulatedEtcdServer(workload, hasSessions: random.Chance(0.65));
+        _server = new SimulatedEtcdServer(workload, hasSessions: random.Chance(0.65));
         RaftKvClientOptions options = new()
         {
             EndPoints = string.Join(',', workload.Cluster.Nodes.Select((_, index) => FormattableString.Invariant($"member:{index + 1}"))),
@@ -26,7 +26,7 @@ internal sealed class SimulatedRemoteClient
         };
         Client = new RaftKvClient(
             options,
-            (address, closed) => new SimulatedGrpcChannel(workload, _api, workload.Cluster.Nodes[address.Port - 1], random, closed),
+            (address, closed) => new SimulatedGrpcChannel(workload, _server, workload.Cluster.Nodes[address.Port - 1], random, closed),
             new ClientScheduler(workload, random),
             Metrics);
     }
@@ -34,5 +34,5 @@ internal sealed class SimulatedRemoteClient
     public RaftKvClient Client { get; }
 
     /// <inheritdoc cref="SimulatedEtcdServer.UntrustedResponseCount"/>
-    public long UntrustedResponseCount => _api.UntrustedResponseCount;
+    public long UntrustedResponseCount => _server.UntrustedResponseCount;
 }

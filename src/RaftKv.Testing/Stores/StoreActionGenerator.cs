@@ -32,52 +32,52 @@ internal static class StoreActionGenerator
     private const int PaddingKindCount = 4;
 
     /// <summary>The initial actions: create the accounts, and start the watches, one of which is slow.</summary>
-    public static IEnumerable<string> InitialActions(int members)
+    public static IEnumerable<string> InitialActions(int memberCount)
     {
         yield return "c0 1 open";
         for (int i = 1; i <= WatchCount; i++)
-            yield return FormattableString.Invariant($"w{i} {1 + ((i - 1) % members)} watch {(i == WatchCount ? 400_000 : 0)}");
+            yield return FormattableString.Invariant($"w{i} {1 + ((i - 1) % memberCount)} watch {(i == WatchCount ? 400_000 : 0)}");
     }
 
-    public static string GenerateAction(SplittableRandom random, int members, long number)
+    public static string GenerateAction(SplittableRandom random, int memberCount, long actionNumber)
     {
-        int draw = random.Next(100);
+        int remainingWeight = random.Next(100);
         string verb = ActionWeights[^1].Word;
-        foreach ((string candidate, int weight) in ActionWeights)
+        foreach ((string candidateVerb, int weight) in ActionWeights)
         {
-            if ((draw -= weight) >= 0)
+            if ((remainingWeight -= weight) >= 0)
                 continue;
-            verb = candidate;
+            verb = candidateVerb;
             break;
         }
-        int client = 1 + random.Next(ClientCount);
-        if (verb == "get" && number % LeaseActionInterval == 0)
-            verb = number % LockHandleActionInterval == 0 ? "handle" : number % MutexActionInterval == 0 ? "mutex" : "lease";
+        int clientNumber = 1 + random.Next(ClientCount);
+        if (verb == "get" && actionNumber % LeaseActionInterval == 0)
+            verb = actionNumber % LockHandleActionInterval == 0 ? "handle" : actionNumber % MutexActionInterval == 0 ? "mutex" : "lease";
         string action = verb switch
         {
             "put" or "both" when random.Chance(LongValueChance) =>
-                FormattableString.Invariant($"{verb} k{random.Next(KeyCount)} v{number}.{Padding(number)}"),
-            "put" or "swap" or "both" => FormattableString.Invariant($"{verb} k{random.Next(KeyCount)} v{number}"),
+                FormattableString.Invariant($"{verb} k{random.Next(KeyCount)} v{actionNumber}.{Padding(actionNumber)}"),
+            "put" or "swap" or "both" => FormattableString.Invariant($"{verb} k{random.Next(KeyCount)} v{actionNumber}"),
             "get" or "del" or "stale" or "look" => FormattableString.Invariant($"{verb} k{random.Next(KeyCount)}"),
-            "lease" => FormattableString.Invariant($"lease {number} {500 + random.Next(4000)}"),
-            "mutex" => FormattableString.Invariant($"mutex {random.Next(2)} {number} {500 + random.Next(3000)}"),
+            "lease" => FormattableString.Invariant($"lease {actionNumber} {500 + random.Next(4000)}"),
+            "mutex" => FormattableString.Invariant($"mutex {random.Next(2)} {actionNumber} {500 + random.Next(3000)}"),
             "handle" => FormattableString.Invariant($"handle {random.Next(2)} {300 + random.Next(1500)}"),
             "transfer" =>
                 FormattableString.Invariant($"transfer bank/{random.Next(AccountCount)} bank/{random.Next(AccountCount)} {random.Next(30)}"),
             "count" => FormattableString.Invariant($"count count/{random.Next(2)}"),
-            "lock" => FormattableString.Invariant($"lock {random.Next(2)} c{client}.{number}"),
+            "lock" => FormattableString.Invariant($"lock {random.Next(2)} c{clientNumber}.{actionNumber}"),
             "hold" => FormattableString.Invariant($"hold {100 + random.Next(3000)}"),
             "past" or "compact" => FormattableString.Invariant($"{verb} {random.Next(40)}"),
             _ => verb,
         };
-        return FormattableString.Invariant($"c{client} {1 + random.Next(members)} {action}");
+        return FormattableString.Invariant($"c{clientNumber} {1 + random.Next(memberCount)} {action}");
     }
 
-    private static string Padding(long number)
+    private static string Padding(long actionNumber)
     {
-        SplittableRandom random = new((ulong)number);
+        SplittableRandom random = new((ulong)actionNumber);
         string RandomLetters(int length) => string.Concat(Enumerable.Range(0, length).Select(_ => (char)('a' + random.Next(26))));
-        return (number % PaddingKindCount) switch
+        return (actionNumber % PaddingKindCount) switch
         {
             0 => new string('x', LongValueBytes),
             1 => RandomLetters(LongValueBytes),

@@ -24,8 +24,8 @@ public static class StoreCalls
         {
             { Kind: StoreStepKind.Put } put => await store.PutAsync(put.Key, put.Text!).ConfigureAwait(false),
             { Kind: StoreStepKind.Delete } delete => await store.DeleteAsync(delete.Key).ConfigureAwait(false),
-            var read => await store.RangeAsync(
-                ToKeyRange(read), new RangeOptions { Serializable = call.IsStale, Revision = call.AtRevision }).ConfigureAwait(false),
+            var readStep => await store.RangeAsync(
+                ToKeyRange(readStep), new RangeOptions { Serializable = call.IsStale, Revision = call.AtRevision }).ConfigureAwait(false),
         };
         return new StoreAnswer(result.Revision, true, [FormatResult(call.Then[0], result)]);
     }
@@ -38,8 +38,8 @@ public static class StoreCalls
             new HistoryChange(change.Revision, Encoding.UTF8.GetString(change.Key.Span), change.Current?.ValueText));
     }
 
-    private static KeyRange ToKeyRange(StoreStep read) =>
-        read.Kind == StoreStepKind.Get ? KeyRange.Single(read.Key) : KeyRange.Between(read.Key, read.Text!);
+    private static KeyRange ToKeyRange(StoreStep readStep) =>
+        readStep.Kind == StoreStepKind.Get ? KeyRange.Single(readStep.Key) : KeyRange.Between(readStep.Key, readStep.Text!);
 
     private static Transaction ToTransaction(StoreCall call) => Transactions.Transaction
         .When([.. call.Guards.Select(ToCompare)]).Then([.. call.Then.Select(ToOperation)]).Else([.. call.Else.Select(ToOperation)]);
@@ -58,10 +58,10 @@ public static class StoreCalls
     private static string FormatResult(StoreStep step, OperationResult result) => (step.Kind, result) switch
     {
         (StoreStepKind.Put, PutResult) => ".",
-        (StoreStepKind.Delete, DeleteResult deleted) => deleted.Deleted.ToString(CultureInfo.InvariantCulture),
-        (StoreStepKind.Get, RangeResult found) => StoreAnswer.Value(found.Items.Count == 0 ? null : found.Items[0].ValueText),
-        (StoreStepKind.Range, RangeResult found) =>
-            StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLockClient.IsExcludedFromHistory(pair.KeyText))
+        (StoreStepKind.Delete, DeleteResult deleteResult) => deleteResult.Deleted.ToString(CultureInfo.InvariantCulture),
+        (StoreStepKind.Get, RangeResult rangeResult) => StoreAnswer.Value(rangeResult.Items.Count == 0 ? null : rangeResult.Items[0].ValueText),
+        (StoreStepKind.Range, RangeResult rangeResult) =>
+            StoreAnswer.Pairs(rangeResult.Items.Where(pair => !LeaseLockClient.IsExcludedFromHistory(pair.KeyText))
                 .Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
         _ => throw new InvalidOperationException($"The step '{step}' returned an unexpected result of type {result.GetType().Name}."),
     };

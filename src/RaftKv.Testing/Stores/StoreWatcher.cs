@@ -20,50 +20,50 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         while (true)
         {
             if (node.IsWorking)
-                await WatchAsync(workload.Store(node), workload.CreateTrustTracker(node)).ConfigureAwait(false);
+                await WatchAsync(workload.StoreOf(node), workload.CreateTrustTracker(node)).ConfigureAwait(false);
             await workload.PauseAsync(RetryMicros).ConfigureAwait(false);
             node = workload.NextMember(node);
         }
     }
 
-    private async Task WatchAsync(KeyValueStore store, ResponseTrustTracker trust)
+    private async Task WatchAsync(KeyValueStore store, ResponseTrustTracker trustTracker)
     {
-        if (!trust.IsTrusted)
+        if (!trustTracker.IsTrusted)
             return;
-        workload.Record(at => new WatchStarted(at, name, NextRevision));
+        workload.RecordEvent(at => new WatchStarted(at, name, NextRevision));
         WatchOptions options = new() { FromRevision = NextRevision, BatchBytesMax = BatchBytes };
 
         // A watch that started in time and never pauses may lose history only when its member installs a snapshot.
-        bool keepsUp = pauseMicros == 0 && NextRevision > store.Status.CompactedRevision;
-        long snapshotInstallsBefore = store.Objects.Signal.StoreGeneration;
+        bool isKeepingUp = pauseMicros == 0 && NextRevision > store.Status.CompactedRevision;
+        long snapshotInstallsBefore = store.ObjectHostServices.Signal.StoreGeneration;
         try
         {
             await foreach (WatchBatch batch in store.WatchAsync(KeyRange.All, options).ConfigureAwait(false))
             {
-                if (!trust.IsTrusted)
+                if (!trustTracker.IsTrusted)
                     return;
                 IEnumerable<HistoryChange> changes = StoreCalls.Changes(batch)
                     .Where(change => !LeaseLockClient.IsExcludedFromHistory(change.Key) || WriteOutcomeChecker.IsTrackedKey(change.Key))
                     .Select(WriteOutcomeChecker.MaskTrackedChange);
-                workload.Record(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
+                workload.RecordEvent(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
                 NextRevision = batch.Revision + 1;
                 workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Watches);
                 if (pauseMicros > 0)
                     await workload.PauseAsync(workload.Draw(pauseMicros)).ConfigureAwait(false);
             }
         }
-        catch (Exception error) when (!trust.IsTrusted && error is not SimulationException)
+        catch (Exception error) when (!trustTracker.IsTrusted && error is not SimulationException)
         {
             // The watch resumes at another member.
         }
         catch (CompactedException compacted)
         {
-            if (keepsUp && snapshotInstallsBefore == store.Objects.Signal.StoreGeneration)
+            if (isKeepingUp && snapshotInstallsBefore == store.ObjectHostServices.Signal.StoreGeneration)
             {
                 throw new SimulationException(
                     $"Watch {name} was canceled by the compaction of revision {compacted.CompactedRevision}, although the watch was not lagging.");
             }
-            workload.Record(at => new WatchRefused(at, name, compacted.CompactedRevision));
+            workload.RecordEvent(at => new WatchRefused(at, name, compacted.CompactedRevision));
             NextRevision = compacted.CompactedRevision + 1;
         }
         catch (RaftKvException)

@@ -10,25 +10,25 @@ internal static class WriteOutcomeStepGenerator
 {
     private const int ClientCount = 4;
 
-    private static readonly string[] Kinds =
+    private static readonly string[] WriteKinds =
         ["compact", "put", "swap", "update", "count", "enqueue", "take", "guarded", "sessions", "overload"];
 
     public static Scenario AddOutcomeSteps(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("outcomes");
         List<ScenarioStep> steps = [.. scenario.Steps];
-        string[] kinds = random.Chance(0.6) ? [.. Kinds.Where(_ => random.Chance(0.7))] : [];
+        string[] kinds = random.Chance(0.6) ? [.. WriteKinds.Where(_ => random.Chance(0.7))] : [];
         long pauseMicrosMax = 200_000 + random.Next(800_000);
-        for (long at = random.Next(pauseMicrosMax), number = 1; kinds.Length > 0 && at < scenario.RunMicros; number++)
+        for (long atMicros = random.Next(pauseMicrosMax), stepNumber = 1; kinds.Length > 0 && atMicros < scenario.RunMicros; stepNumber++)
         {
             (int client, int member) = (1 + random.Next(ClientCount), 1 + random.Next(scenario.Members));
             string kind = kinds[random.Next(kinds.Length)];
-            steps.Add(new ScenarioStep(at, FormattableString.Invariant($"do o{client} {member} outcome {kind} {number}")));
-            at += 1 + random.Next(pauseMicrosMax);
+            steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant($"do o{client} {member} outcome {kind} {stepNumber}")));
+            atMicros += 1 + random.Next(pauseMicrosMax);
         }
-        Scenario extended = scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
+        Scenario extendedScenario = scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
         foreach (StoreFeatures feature in Enum.GetValues<StoreFeatures>())
-            extended.StoreFeatures |= random.Chance(0.3) ? feature : StoreFeatures.None;
-        return extended;
+            extendedScenario.StoreFeatures |= random.Chance(0.3) ? feature : StoreFeatures.None;
+        return extendedScenario;
     }
 }

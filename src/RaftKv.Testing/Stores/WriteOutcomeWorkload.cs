@@ -44,19 +44,19 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
         }
         if (kind == "compact")
             return CompactNewestAsync(client, node, number);
-        return Task.WhenAll(Enumerable.Range(0, kind is "take" or "guarded" ? 1 : CallerCount).Select(caller => CallAsync(
-            node, kind, FormattableString.Invariant($"{WriteOutcomeChecker.Prefix}{kind}/{number}/"), caller, random.Fork($"{caller}"))));
+        return Task.WhenAll(Enumerable.Range(0, kind is "take" or "guarded" ? 1 : CallerCount).Select(callerIndex => CallAsync(
+            node, kind, FormattableString.Invariant($"{WriteOutcomeChecker.Prefix}{kind}/{number}/"), callerIndex, random.Fork($"{callerIndex}"))));
     }
 
     public List<string> FindViolations(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
         List<string> violations = [.. _checker.FindViolations(view)];
-        long updates = WriteOutcomeChecker.CountPuts(view, WriteOutcomeChecker.Prefix + "update/");
-        if (!workload.HasEverDiverged && WriteOutcomeChecker.ReadNumber(view, TotalKey) is var total && total != updates)
+        long updateCount = WriteOutcomeChecker.CountPuts(view, WriteOutcomeChecker.Prefix + "update/");
+        if (!workload.HasEverDiverged && WriteOutcomeChecker.ReadNumber(view, TotalKey) is var total && total != updateCount)
         {
             violations.Add(
-                $"optimistic transactions are not serializable: {updates} transactions have committed an increment, but the sum is {total}");
+                $"optimistic transactions are not serializable: {updateCount} transactions have committed an increment, but the sum is {total}");
         }
         return violations;
     }
@@ -64,7 +64,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     private static string LargeValue(long number) => number.ToString(CultureInfo.InvariantCulture).PadLeft(LargeValueBytes, '0');
 
     // Returns whether the store reported that the caller's writes were applied.
-    private static async Task<bool> WriteAsync(IKeyValueStore store, string kind, string keyPrefix, string markerKey, int caller)
+    private static async Task<bool> WriteAsync(IKeyValueStore store, string kind, string keyPrefix, string markerKey, int callerIndex)
     {
         switch (kind)
         {
@@ -73,10 +73,10 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
                 return true;
             case "swap":
                 long modRevision = (await store.GetAsync(SharedKey).ConfigureAwait(false))?.ModRevision ?? 0;
-                Transaction swap = Transaction.When(Compare.ModRevision(SharedKey).Equal(modRevision))
+                Transaction compareAndSwap = Transaction.When(Compare.ModRevision(SharedKey).Equal(modRevision))
                     .Then(Operation.Get(SharedKey), Operation.Put(SharedKey, LargeValue(modRevision)), Operation.Put(markerKey, ""))
                     .Else(Operation.Get(SharedKey));
-                return (await store.TransactAsync(swap).ConfigureAwait(false)).Succeeded;
+                return (await store.TransactAsync(compareAndSwap).ConfigureAwait(false)).Succeeded;
             case "update":
                 return await store.TransactAsync(async transaction =>
                 {
@@ -86,13 +86,13 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
                     return true;
                 }).ConfigureAwait(false);
             case "count":
-                await store.Counters.AddAsync(keyPrefix, IncrementOfCaller(caller)).ConfigureAwait(false);
+                await store.Counters.AddAsync(keyPrefix, IncrementOfCaller(callerIndex)).ConfigureAwait(false);
                 return true;
             case "enqueue":
                 await store.Queues.EnqueueAsync(markerKey, "item"u8.ToArray()).ConfigureAwait(false);
                 return true;
             case "take":
-                return await TakeAsync(store, keyPrefix + "queue", markerKey).ConfigureAwait(false);
+                return await EnqueueAndTakeAsync(store, keyPrefix + "queue", markerKey).ConfigureAwait(false);
             case "guarded":
                 return await WriteUnderLockAsync(store, keyPrefix + "lock", markerKey).ConfigureAwait(false);
             default:
@@ -101,13 +101,13 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     }
 
     // Each caller adds a different power of ten to a counter, so that one decimal digit counts its increments.
-    private static long IncrementOfCaller(int caller) => (long)Math.Pow(10, caller);
+    private static long IncrementOfCaller(int callerIndex) => (long)Math.Pow(10, callerIndex);
 
-    private static async Task<bool> TakeAsync(IKeyValueStore store, string queue, string markerKey)
+    private static async Task<bool> EnqueueAndTakeAsync(IKeyValueStore store, string queue, string markerKey)
     {
         // If the enqueue fails, the take below just times out.
-        Task enqueued = store.Queues.EnqueueAsync(queue, KeyRange.Bytes(LargeValue(0))).AsTask();
-        await enqueued.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task enqueueTask = store.Queues.EnqueueAsync(queue, KeyRange.ToUtf8(LargeValue(0))).AsTask();
+        await enqueueTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (await TryAcquireAsync(
             store.Queues.TakeAsync(queue, new WaitOptions { TimeToLive = WaitLimit, WaitTimeout = WaitLimit })).ConfigureAwait(false)
             is not { } item)
@@ -143,11 +143,11 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     }
 
     // A linearizable read must see an acknowledged write, at any member and after any number of retries.
-    private async Task ReadBackAsync(SimulatedRemoteClient caller, string markerKey)
+    private async Task ReadBackAsync(SimulatedRemoteClient remoteClient, string markerKey)
     {
         try
         {
-            if (await caller.Client.GetAsync(markerKey).ConfigureAwait(false) is null && !workload.HasEverDiverged)
+            if (await remoteClient.Client.GetAsync(markerKey).ConfigureAwait(false) is null && !workload.HasEverDiverged)
                 throw new SimulationException($"A remote read missed the acknowledged write {markerKey}.");
         }
         catch (RaftKvException error) when (error.Outcome == WriteOutcome.NotApplied)
@@ -159,48 +159,48 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     // Writes and then compacts at once, so that a lagging member applies both in one batch, before any watch has seen the writes.
     private async Task CompactNewestAsync(string client, SimulatedNode node, long number)
     {
-        for (int put = 0; put < 2; put++)
-            await workload.CallAsync(client, node, FormattableString.Invariant($"put burst {number}.{put}")).ConfigureAwait(false);
+        for (int putNumber = 0; putNumber < 2; putNumber++)
+            await workload.CallAsync(client, node, FormattableString.Invariant($"put burst {number}.{putNumber}")).ConfigureAwait(false);
         if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
-            await workload.CompactAsync(node, workload.Store(node).Status.Revision).ConfigureAwait(false);
+            await workload.CompactAsync(node, workload.StoreOf(node).Status.Revision).ConfigureAwait(false);
     }
 
-    private async Task CallAsync(SimulatedNode node, string kind, string keyPrefix, int caller, SplittableRandom random)
+    private async Task CallAsync(SimulatedNode node, string kind, string keyPrefix, int callerIndex, SplittableRandom random)
     {
         // An earlier caller's write may have crashed the member.
         if (!node.IsWorking)
             return;
         if (kind == "sessions")
         {
-            await KeyValueWorkload.WaitForTaskOrProcessExitAsync(workload.Store(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
+            await KeyValueWorkload.WaitForTaskOrProcessExitAsync(workload.StoreOf(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
             return;
         }
         bool isRemote = kind is not ("take" or "guarded") && random.Chance(0.5);
-        SimulatedRemoteClient? client = isRemote ? _clients[caller] ??= new SimulatedRemoteClient(workload, random) : null;
-        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
-        long untrustedBefore = client?.UntrustedResponseCount ?? 0;
-        string markerKey = FormattableString.Invariant($"{keyPrefix}{caller}");
-        WriteOutcomeChecker.TrackedWrite entry = _checker.TrackWrite(
+        SimulatedRemoteClient? client = isRemote ? _clients[callerIndex] ??= new SimulatedRemoteClient(workload, random) : null;
+        ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
+        long untrustedCountBefore = client?.UntrustedResponseCount ?? 0;
+        string markerKey = FormattableString.Invariant($"{keyPrefix}{callerIndex}");
+        WriteOutcomeChecker.TrackedWrite trackedWrite = _checker.TrackWrite(
             $"the {(isRemote ? "remote" : "embedded")} write {markerKey}",
             view => kind == "count"
-                ? WriteOutcomeChecker.ReadNumber(view, keyPrefix) / IncrementOfCaller(caller) % 10
+                ? WriteOutcomeChecker.ReadNumber(view, keyPrefix) / IncrementOfCaller(callerIndex) % 10
                 : WriteOutcomeChecker.CountPuts(view, markerKey));
-        Task<bool> writeTask = WriteAsync(client?.Client ?? (IKeyValueStore)workload.Store(node), kind, keyPrefix, markerKey, caller);
+        Task<bool> writeTask = WriteAsync(client?.Client ?? (IKeyValueStore)workload.StoreOf(node), kind, keyPrefix, markerKey, callerIndex);
         await (client is null ? KeyValueWorkload.WaitForTaskOrProcessExitAsync(writeTask, node) : writeTask).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing);
-        bool isTrusted = client is null ? trust.IsTrusted : client.UntrustedResponseCount == untrustedBefore;
-        entry.ShouldCheck = () => isTrusted && !(kind == "count" && workload.HasEverDiverged);
-        entry.Outcome = writeTask.Exception?.InnerException switch
+        bool isTrusted = client is null ? trustTracker.IsTrusted : client.UntrustedResponseCount == untrustedCountBefore;
+        trackedWrite.ShouldCheck = () => isTrusted && !(kind == "count" && workload.HasEverDiverged);
+        trackedWrite.Outcome = writeTask.Exception?.InnerException switch
         {
             null when writeTask.IsCompletedSuccessfully => await writeTask.ConfigureAwait(false) ? WriteOutcome.Applied : WriteOutcome.NotApplied,
             RaftKvException error => error.Outcome,
             null or ObjectDisposedException => WriteOutcome.Unknown,
             not SimulationException when workload.HasEverDiverged => WriteOutcome.Unknown,
-            var unexpected => throw new SimulationException($"{entry.Description} failed: {unexpected}"),
+            var unexpectedError => throw new SimulationException($"{trackedWrite.Description} failed: {unexpectedError}"),
         };
-        if (client is not null && entry.Outcome == WriteOutcome.Applied)
+        if (client is not null && trackedWrite.Outcome == WriteOutcome.Applied)
             workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Client);
-        if (client is not null && isTrusted && entry.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
+        if (client is not null && isTrusted && trackedWrite.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
             await Task.WhenAll(Enumerable.Range(0, ReaderCount).Select(_ => ReadBackAsync(client, markerKey))).ConfigureAwait(false);
     }
 }

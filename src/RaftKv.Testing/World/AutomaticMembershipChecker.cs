@@ -16,28 +16,28 @@ internal static class AutomaticMembershipChecker
     public static void Verify(SimulatedCluster cluster, RaftCore leader, string decision)
     {
         RaftStatus status = leader.Status;
-        (Configuration before, Configuration after) = (leader.ConfigurationAt(status.Commit), status.Configuration);
-        if (after.Voters.Length < Math.Min(before.Voters.Length, cluster.Options.Voters))
+        (Configuration committedConfig, Configuration newConfig) = (leader.ConfigurationAt(status.Commit), status.Configuration);
+        if (newConfig.Voters.Length < Math.Min(committedConfig.Voters.Length, cluster.Options.Voters))
         {
             throw new SimulationException(
-                $"Leader {status.Self} changed the configuration from {before} to {after}, with too few voters: {decision}");
+                $"Leader {status.Self} changed the configuration from {committedConfig} to {newConfig}, with too few voters: {decision}");
         }
-        if (FaultTolerance(after) < FaultTolerance(before))
+        if (FaultTolerance(newConfig) < FaultTolerance(committedConfig))
         {
             throw new SimulationException(
-                $"Leader {status.Self} changed the configuration from {before} to {after}, which tolerates fewer failures: {decision}");
+                $"Leader {status.Self} changed the configuration from {committedConfig} to {newConfig}, which tolerates fewer failures: {decision}");
         }
 
-        int FaultTolerance(Configuration members) => members.Voters.ToArray().Count(IsHealthy) - (members.Voters.Length / 2 + 1);
+        int FaultTolerance(Configuration configuration) => configuration.Voters.ToArray().Count(IsHealthy) - (configuration.Voters.Length / 2 + 1);
 
         // Whether a voter is healthy. A voter that is being demoted because it is stopping counts as failed. A new voter must have caught up with the
         // log.
         bool IsHealthy(NodeId voter)
         {
-            if (!after.Voters.Contains(voter) && cluster.Node(voter).WasStopRequested)
+            if (!newConfig.Voters.Contains(voter) && cluster.Node(voter).WasStopRequested)
                 return false;
             return voter == status.Self || status.Peers.Any(peer => peer.Peer == voter && peer is { HasAnswered: true, SilentTicks: < ElectionTicks }
-                && (before.IsVoter(voter) || (peer.State != PeerState.Snapshot && peer.Match > LogIndex.Zero)));
+                && (committedConfig.IsVoter(voter) || (peer.State != PeerState.Snapshot && peer.Match > LogIndex.Zero)));
         }
     }
 }

@@ -7,7 +7,8 @@ namespace RaftKv.Testing.World;
 /// Wraps a member's state machine. It passes every command to the checks, and then applies it. If a fault requires it, the command is corrupted
 /// first.
 /// </summary>
-internal sealed class CheckedStateMachine(IStateMachine machine, SimulatedNode node, ClusterInvariantChecker checks, SimulationNodeProbe probe)
+internal sealed class CheckedStateMachine(
+    IStateMachine machine, SimulatedNode node, ClusterInvariantChecker invariantChecker, SimulationNodeProbe probe)
     : IStateMachine
 {
     public LogPosition Applied => machine.Applied;
@@ -19,7 +20,7 @@ internal sealed class CheckedStateMachine(IStateMachine machine, SimulatedNode n
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         foreach (Command command in commands)
-            probe.Check(() => checks.CheckApplied(node.Id, command));
+            probe.RunCheck(() => invariantChecker.CheckApplied(node.Id, command));
         try
         {
             machine.Apply(node.CommandCorruptor is null ? commands : CorruptCommands(commands), results);
@@ -35,9 +36,9 @@ internal sealed class CheckedStateMachine(IStateMachine machine, SimulatedNode n
 
     private Command[] CorruptCommands(ReadOnlySpan<Command> commands)
     {
-        Command[] corrupted = commands.ToArray();
-        for (int i = 0; i < corrupted.Length && node.CommandCorruptor is { } corrupt; i++)
-            corrupted[i] = corrupt(corrupted[i]);
-        return corrupted;
+        Command[] corruptedCommands = commands.ToArray();
+        for (int i = 0; i < corruptedCommands.Length && node.CommandCorruptor is { } corruptor; i++)
+            corruptedCommands[i] = corruptor(corruptedCommands[i]);
+        return corruptedCommands;
     }
 }

@@ -19,14 +19,14 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
             case RoleChanged role:
                 probe.TraceEvent(DescribeRole(role.Current), role.Term.Value);
                 if (role is { Previous: Role.PreCandidate, Current: Role.Candidate })
-                    probe.Check(() => cluster.Checks.ElectionChecker.CheckCampaign(node.Id, probe.Core, role.Term));
+                    probe.RunCheck(() => cluster.InvariantChecker.ElectionChecker.CheckCampaign(node.Id, probe.Core, role.Term));
                 break;
             case LeaderChanged leader:
                 probe.TraceEvent("knows leader", leader.Leader.Value);
                 break;
             case ConfigurationChanged changed:
                 probe.TraceEvent(nameof(ConfigurationChanged), changed.Term.Value);
-                probe.Check(() => cluster.Checks.CheckFormatSupported(node, changed.Configuration));
+                probe.RunCheck(() => cluster.InvariantChecker.CheckFormatSupported(node, changed.Configuration));
                 break;
             default:
                 probe.TraceEvent(happening.GetType().Name, happening.Term.Value);
@@ -63,7 +63,7 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
     {
         inner.MembershipDecided(decision);
         probe.TraceEvent($"decides: {decision}");
-        probe.Check(() => AutomaticMembershipChecker.Verify(cluster, probe.Core, decision));
+        probe.RunCheck(() => AutomaticMembershipChecker.Verify(cluster, probe.Core, decision));
     }
 
     public void NotAdmitted(Configuration members) => inner.NotAdmitted(members);
@@ -93,14 +93,14 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
         inner.StateDiverged(position, slice);
         probe.TraceEvent($"differs {slice}, as of", position.Index.Value);
         node.IsAwaitingRebuild = true;
-        probe.Check(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Diverged));
+        probe.RunCheck(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Diverged));
     }
 
     public void StateDisputed(LogPosition position, string held)
     {
         inner.StateDisputed(position, held);
         probe.TraceEvent($"does not know who is right: {held}");
-        probe.Check(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Disputed));
+        probe.RunCheck(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Disputed));
     }
 
     public void StateDamaged(LogPosition position, string damage)
@@ -114,7 +114,7 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
         inner.DamageReported(damage, willRebuild);
         probe.TraceEvent($"finds its state damaged: {damage}");
         node.IsAwaitingRebuild |= willRebuild;
-        probe.Check(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Damaged));
+        probe.RunCheck(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Damaged));
     }
 
     public void StateRebuilt(LogPosition position)
@@ -129,7 +129,7 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
         inner.Stopped(reason);
         probe.TraceEvent($"stopped: {reason.Message}");
         if (reason.Error != RaftKvError.Stopped)
-            probe.Check(() => CheckStopReason(reason));
+            probe.RunCheck(() => CheckStopReason(reason));
     }
 
     private static string DescribeRole(Role role) => role switch

@@ -19,7 +19,7 @@ internal sealed class ClusterInvariantChecker
     public DisruptiveElectionChecker ElectionChecker { get; } = new();
 
     /// <summary>Commands applied anywhere so far, in the order of the log.</summary>
-    public IReadOnlyList<byte[]> History => [.. _appliedCommands.Select(command => command.Payload).OfType<byte[]>()];
+    public IReadOnlyList<byte[]> CommandPayloads => [.. _appliedCommands.Select(command => command.Payload).OfType<byte[]>()];
 
     /// <summary>How many commands were applied anywhere so far.</summary>
     public long CommandCount { get; private set; }
@@ -33,15 +33,15 @@ internal sealed class ClusterInvariantChecker
         int index = (int)command.Position.Index.Value;
         if (index >= _appliedCommands.Count)
             CollectionsMarshal.SetCount(_appliedCommands, index + 1);
-        (Term Term, byte[]? Payload) recorded = _appliedCommands[index];
-        if (recorded.Payload is null)
+        (Term Term, byte[]? Payload) recordedCommand = _appliedCommands[index];
+        if (recordedCommand.Payload is null)
         {
             _appliedCommands[index] = (command.Position.Term, command.Payload.ToArray());
             CommandCount++;
             OnCommitted?.Invoke(new Command(command.Position, _appliedCommands[index].Payload, command.Format));
             return;
         }
-        if (recorded.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(recorded.Payload))
+        if (recordedCommand.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(recordedCommand.Payload))
         {
             throw new SimulationException(
                 $"Member {member} applied a command at {command.Position} that differs from the command applied earlier at the same log position.");
@@ -60,14 +60,14 @@ internal sealed class ClusterInvariantChecker
     {
         if (configuration.Format.IsAtLeast(NewestFormat))
             NewestFormat = configuration.Format;
-        if (!configuration.Voters.IsEmpty && node.ProcessFormats is var supported && !supported.Covers(configuration.Format))
+        if (!configuration.Voters.IsEmpty && node.ProcessFormats is var supportedFormats && !supportedFormats.Covers(configuration.Format))
         {
             throw new SimulationException(
-                $"Member {node.Id} supports only log format {supported}, but keeps running while format {configuration.Format} is active.");
+                $"Member {node.Id} supports only log format {supportedFormats}, but keeps running while format {configuration.Format} is active.");
         }
     }
 
-    public void AfterStep(List<SimulatedNode> nodes)
+    public void CheckAfterStep(List<SimulatedNode> nodes)
     {
         foreach (SimulatedNode node in nodes)
         {
@@ -106,15 +106,16 @@ internal sealed class ClusterInvariantChecker
 
     private void CheckMonotonic(SimulatedNode node, RaftCore core)
     {
-        int slot = (int)node.Id.Value - 1;
-        while (slot >= _lastTermAndCommit.Count)
+        int nodeIndex = (int)node.Id.Value - 1;
+        while (nodeIndex >= _lastTermAndCommit.Count)
             _lastTermAndCommit.Add(default);
-        (Term Term, LogIndex Commit) before = _lastTermAndCommit[slot];
-        if (core.Term < before.Term || core.Commit < before.Commit)
+        (Term Term, LogIndex Commit) previousTermAndCommit = _lastTermAndCommit[nodeIndex];
+        if (core.Term < previousTermAndCommit.Term || core.Commit < previousTermAndCommit.Commit)
         {
             throw new SimulationException(
-                $"Member {node.Id} went back from term {before.Term}, commit {before.Commit} to term {core.Term}, commit {core.Commit}.");
+                $"Member {node.Id} went back from term {previousTermAndCommit.Term}, commit {previousTermAndCommit.Commit} to term {core.Term}, "
+                    + $"commit {core.Commit}.");
         }
-        _lastTermAndCommit[slot] = (core.Term, core.Commit);
+        _lastTermAndCommit[nodeIndex] = (core.Term, core.Commit);
     }
 }

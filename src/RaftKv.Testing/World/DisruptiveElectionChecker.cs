@@ -26,7 +26,7 @@ internal sealed class DisruptiveElectionChecker
             case TickInput when contact is not null:
                 contact.TicksSinceHeartbeat++;
                 break;
-            case PeerGoneInput gone when gone.Peer == contact?.Heartbeat.From:
+            case PeerGoneInput peerGone when peerGone.Peer == contact?.Heartbeat.From:
                 _contacts.Remove(member);
                 break;
             case MessagesInput { Messages: [Heartbeat { Round: > 0 } heartbeat] } when heartbeat.Term >= core.Term:

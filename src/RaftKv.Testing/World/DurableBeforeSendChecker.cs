@@ -20,11 +20,11 @@ internal static class DurableBeforeSendChecker
 
         // A later term in the log also passes, because one write may hold several terms. That term replaces the vote, and its leader may replace the
         // entries.
-        HardState stored = state?.HardState ?? default;
-        bool isDurable = stored.Term > message.Term || (stored.Term == message.Term && message switch
+        HardState storedHardState = state?.HardState ?? default;
+        bool isDurable = storedHardState.Term > message.Term || (storedHardState.Term == message.Term && message switch
         {
-            AppendResponse response => response.Match.Value <= Math.Max(log.LastIndex(group), state!.Base.Index.Value),
-            _ => stored.VotedFor == message.To,
+            AppendResponse response => response.Match.Value <= Math.Max(log.LastIndex(group), state!.BasePosition.Index.Value),
+            _ => storedHardState.VotedFor == message.To,
         });
         if (!isDurable)
         {

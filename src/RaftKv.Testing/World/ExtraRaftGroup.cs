@@ -27,7 +27,7 @@ internal sealed class ExtraRaftGroup
     private readonly SplittableRandom _random;
     private readonly GroupProfile _profile;
     private readonly HashChainStateMachine _machine;
-    private readonly GroupRuntime _parts;
+    private readonly GroupRuntime _runtime;
     private SimulatedProposal? _proposal;
 
     /// <summary>Opens the group with a number, counted from 0, on a host.</summary>
@@ -41,12 +41,12 @@ internal sealed class ExtraRaftGroup
         long incarnation = _profile.IsLocal ? host.Incarnation : 0;
         _machine = new HashChainStateMachine((count, hash) =>
         {
-            if (!node.Disk.IsOff && !cluster.Checks.MatchesRecordedHash(id, incarnation, count, hash))
+            if (!node.Disk.IsOff && !cluster.InvariantChecker.MatchesRecordedHash(id, incarnation, count, hash))
                 Fail(id, $"has diverged: after {count} commands, its state differs from the state recorded earlier for the same commands");
         })
         { CheckpointBytes = _profile.CheckpointBytes };
         int openCount = 0;
-        _parts = new GroupRuntime(id, _profile.IsLocal ? [node.Id] : options.AllMembers(), options, host, host.MachineFactory(id, _ =>
+        _runtime = new GroupRuntime(id, _profile.IsLocal ? [node.Id] : options.AllMembers(), options, host, host.MachineFactory(id, _ =>
         {
             if (++openCount > 1)
                 Fail(id, "has a corrupt checkpoint, and the simulation did not cause the corruption");
@@ -54,7 +54,7 @@ internal sealed class ExtraRaftGroup
         }), ownsHost: false);
     }
 
-    public GroupId Id => _parts.Id;
+    public GroupId Id => _runtime.Id;
 
     /// <summary>When the client began the write that it is still waiting for or retrying, or null.</summary>
     public long? WaitingSinceMicros { get; private set; }
@@ -64,17 +64,17 @@ internal sealed class ExtraRaftGroup
 
     public void Start()
     {
-        _parts.Start();
+        _runtime.Start();
         TimeSpan pause = TimeSpan.FromMilliseconds(_profile.PauseMillis);
         // The timer ends with the process.
-        _ = _parts.Host.Scheduler.CreateTimer(_ => OnTimer(), null, pause, pause);
+        _ = _runtime.Host.Scheduler.CreateTimer(_ => OnTimer(), null, pause, pause);
     }
 
     private void OnTimer()
     {
         if (IsDone || !_node.IsWorking)
             return;
-        if (_parts.Status.StopReason is { } reason)
+        if (_runtime.Status.StopReason is { } reason)
             Fail(Id, $"has stopped: {reason.Message}");
         if (_proposal is { Result: null, Failure: null })
             return;
@@ -83,7 +83,7 @@ internal sealed class ExtraRaftGroup
         if (_profile.StopsWhenDone && _machine.Count >= _profile.CommandCount)
         {
             (WaitingSinceMicros, IsDone) = (null, true);
-            _ = _parts.DisposeAsync().AsTask();
+            _ = _runtime.DisposeAsync().AsTask();
         }
         if (!IsDone && (_proposal is not null || _machine.Count < _profile.CommandCount || _cluster.AreExtraGroupsEnding))
             Propose();
@@ -94,7 +94,7 @@ internal sealed class ExtraRaftGroup
         byte[] command = new byte[_profile.CommandBytes];
         _random.NextBytes(command);
         WaitingSinceMicros ??= _cluster.NowMicros;
-        _parts.Post(_proposal = new SimulatedProposal(command, _parts.Envelopes));
+        _runtime.Post(_proposal = new SimulatedProposal(command, _runtime.EnvelopePool));
     }
 
     private void Fail(GroupId id, string description) =>

@@ -52,7 +52,7 @@ public sealed class SimulatedCluster
     public long NowMicros => Events.NowMicros;
 
     /// <summary>Commands that were applied by any member, in the order of the log, each once.</summary>
-    public IReadOnlyList<byte[]> History => Checks.History;
+    public IReadOnlyList<byte[]> History => InvariantChecker.CommandPayloads;
 
     /// <summary>The member that leads in the latest term, or null.</summary>
     public SimulatedNode? Leader => _nodes.Where(node => node.Core?.Role == Role.Leader).MaxBy(node => node.Core!.Term);
@@ -86,7 +86,7 @@ public sealed class SimulatedCluster
 
     internal EventQueue Events { get; } = new();
 
-    internal ClusterInvariantChecker Checks { get; } = new();
+    internal ClusterInvariantChecker InvariantChecker { get; } = new();
 
     /// <summary>A placeholder address for adding a member. The simulated network routes by member ID.</summary>
     public static EndPoint AddressOf(NodeId id) => new DnsEndPoint("node" + id, 7000);
@@ -116,7 +116,7 @@ public sealed class SimulatedCluster
                 throw new SimulationException("The simulation cannot continue, because no events are scheduled.");
             if (Violation is { } violation)
                 ExceptionDispatchInfo.Throw(violation);
-            Checks.AfterStep(_nodes);
+            InvariantChecker.CheckAfterStep(_nodes);
         }
         catch (Exception e)
         {
@@ -128,9 +128,9 @@ public sealed class SimulatedCluster
     /// <param name="micros">Microseconds.</param>
     public void Run(long micros)
     {
-        bool isElapsed = false;
-        Events.ScheduleAfter(micros, () => isElapsed = true);
-        while (!isElapsed)
+        bool hasTimeElapsed = false;
+        Events.ScheduleAfter(micros, () => hasTimeElapsed = true);
+        while (!hasTimeElapsed)
             Step();
     }
 
@@ -141,10 +141,10 @@ public sealed class SimulatedCluster
     public void RunUntil(Func<bool> condition, long microsMax = 60_000_000)
     {
         ArgumentNullException.ThrowIfNull(condition);
-        long end = NowMicros + microsMax;
+        long deadlineMicros = NowMicros + microsMax;
         while (!condition())
         {
-            if (NowMicros > end)
+            if (NowMicros > deadlineMicros)
                 throw new SimulationException($"Seed {Options.Seed}: no progress within {microsMax} us of virtual time.");
             Step();
         }
@@ -166,7 +166,7 @@ public sealed class SimulatedCluster
     {
         bool hasChanged = false;
         foreach (SimulatedNode node in _nodes)
-            hasChanged |= (_supportedFormats.TryGetValue(node.Id, out LogFormatRange known) ? known : null) != node.FormatsIfUp;
+            hasChanged |= (_supportedFormats.TryGetValue(node.Id, out LogFormatRange cachedFormats) ? cachedFormats : null) != node.FormatsIfUp;
         if (hasChanged)
             _supportedFormats = new(_nodes.Where(node => node.IsUp).ToDictionary(node => node.Id, node => node.FormatsIfUp!.Value));
         return _supportedFormats;

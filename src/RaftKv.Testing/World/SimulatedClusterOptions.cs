@@ -88,8 +88,8 @@ public sealed class SimulatedClusterOptions
     internal RaftNodeOptions CreateNodeOptions(
         SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeTestHooks? probe, Func<TransportSetup, ITransport>? openTransport)
     {
-        TimeSpan tick = TimeSpan.FromMicroseconds(TickMicros);
-        TimeSpan Scaled(TimeSpan defaultValue) => tick * (defaultValue / NodeDefaults.TickInterval);
+        TimeSpan tickInterval = TimeSpan.FromMicroseconds(TickMicros);
+        TimeSpan ScaleToTickInterval(TimeSpan defaultValue) => tickInterval * (defaultValue / NodeDefaults.TickInterval);
         return new RaftNodeOptions
         {
             NodeId = node.Id,
@@ -97,25 +97,25 @@ public sealed class SimulatedClusterOptions
             Members = Enumerable.Range(1, isInitial ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),
             JoinsExisting = !isInitial,
-            AutomaticVoters = Voters,
+            AutomaticVoterCount = Voters,
             Zone = ZoneOf?.Invoke(node.Id),
-            Ordinal = OrdinalOf?.Invoke(node.Id),
+            PodOrdinal = OrdinalOf?.Invoke(node.Id),
             Formats = node.ProcessFormats,
             ActivatesFormats = RaisesFormat,
-            TickInterval = tick,
-            RequestTimeout = tick * RequestTicks,
-            AttestationInterval = tick * AttestationTicks,
-            StopTimeout = Scaled(NodeDefaults.StopTimeout),
-            ReplaceVoterAfter = Scaled(NodeDefaults.ReplaceVoterAfter),
-            RemoveMemberAfter = Scaled(NodeDefaults.RemoveMemberAfter),
+            TickInterval = tickInterval,
+            RequestTimeout = tickInterval * RequestTicks,
+            AttestationInterval = tickInterval * AttestationTicks,
+            StopTimeout = ScaleToTickInterval(NodeDefaults.StopTimeout),
+            ReplaceVoterAfter = ScaleToTickInterval(NodeDefaults.ReplaceVoterAfter),
+            RemoveMemberAfter = ScaleToTickInterval(NodeDefaults.RemoveMemberAfter),
             PayloadBytesMax = Command.ConfigurablePayloadBytesMax,
-            MemoryBytesMax = MemoryBudget.MinimumBytes(Command.ConfigurablePayloadBytesMax, peers: 0),
+            MemoryBytesMax = MemoryBudget.MinimumBytes(Command.ConfigurablePayloadBytesMax, peerCount: 0),
             LogBytesKeptMax = LogBytesKeptMax,
             LogSegmentBytes = Math.Max(SegmentBytes, RaftNodeOptions.LogSegmentBytesMin),
             ReleaseEntriesMin = ReleaseEntriesMin,
             TimeProvider = scheduler,
             OpenTransport = openTransport,
-            Probe = probe,
+            TestHooks = probe,
         };
     }
 

@@ -21,9 +21,9 @@ internal sealed class SimulatedLogStore : ILogStore
     private const int UnrecordedFramesMax = 17;
 
     private readonly IStorageFile _file;
-    private readonly List<Change> _pending = [];
+    private readonly List<Change> _unflushedChanges = [];
     private readonly Dictionary<(long Group, long Index), byte[]> _entries = [];
-    private readonly Dictionary<long, byte[]> _states = [];
+    private readonly Dictionary<long, byte[]> _hardStates = [];
     private readonly bool _hasLostFlushes;
     private long _endOffset;
 
@@ -33,22 +33,22 @@ internal sealed class SimulatedLogStore : ILogStore
         root.Flush();
         byte[] content = new byte[_file.Length];
         _file.ReadExactly(0, content);
-        (int Start, int End) last = default;
+        (int Start, int End) lastFrame = default;
         foreach ((int start, int end) in Frames(content))
         {
             using BinaryReader reader = new(new MemoryStream(content, start + HeaderBytes, end - start - HeaderBytes));
             while (reader.BaseStream.Position < reader.BaseStream.Length)
                 Apply(new Change((Kind)reader.ReadByte(), reader.ReadInt64(), reader.ReadInt64(), reader.ReadBytes(reader.ReadInt32())));
-            last = (start, end);
+            lastFrame = (start, end);
         }
 
-        int damagedBytes = content.Length - last.End >= HeaderBytes ? BitConverter.ToInt32(content, last.End) : -1;
-        _hasLostFlushes = damagedBytes >= 0 && damagedBytes < content.Length
-            && Frames(content, last.End + HeaderBytes + damagedBytes).Count() >= UnrecordedFramesMax;
+        int damagedFrameBytes = content.Length - lastFrame.End >= HeaderBytes ? BitConverter.ToInt32(content, lastFrame.End) : -1;
+        _hasLostFlushes = damagedFrameBytes >= 0 && damagedFrameBytes < content.Length
+            && Frames(content, lastFrame.End + HeaderBytes + damagedFrameBytes).Count() >= UnrecordedFramesMax;
 
         // Rewrite and flush the last frame, because after a failed flush it may be only in the cache.
-        _file.SetLength(_endOffset = last.End);
-        _file.Write(last.Start, content.AsSpan(last.Start..last.End));
+        _file.SetLength(_endOffset = lastFrame.End);
+        _file.Write(lastFrame.Start, content.AsSpan(lastFrame.Start..lastFrame.End));
         _file.Flush();
     }
 
@@ -57,7 +57,7 @@ internal sealed class SimulatedLogStore : ILogStore
         Append,
         Truncate,
         Release,
-        State,
+        HardState,
     }
 
     /// <summary>Opens the log in the store of a member's disk, or creates it.</summary>
@@ -76,20 +76,22 @@ internal sealed class SimulatedLogStore : ILogStore
     /// Returns the byte range in which damage must be detected, even after a power failure. It excludes the first frame, without which there is no
     /// log.
     /// </summary>
-    public static (long From, long To) DetectableDamageRange(SimulatedDisk flushed) =>
-        flushed.Files().Contains(Path) && Frames(flushed.ReadFile(Path)).SkipLast(UnrecordedFramesMax).ToArray() is [var first, .., var last]
-            ? (first.End, last.End)
+    public static (long From, long To) DetectableDamageRange(SimulatedDisk flushedDisk) =>
+        flushedDisk.Files().Contains(Path)
+            && Frames(flushedDisk.ReadFile(Path)).SkipLast(UnrecordedFramesMax).ToArray() is [var firstFrame, .., var lastFrame]
+            ? (firstFrame.End, lastFrame.End)
             : default;
 
-    public void Append(long group, long index, ReadOnlySpan<byte> entry) => _pending.Add(new Change(Kind.Append, group, index, entry.ToArray()));
+    public void Append(long group, long index, ReadOnlySpan<byte> entry) =>
+        _unflushedChanges.Add(new Change(Kind.Append, group, index, entry.ToArray()));
 
-    public void Truncate(long group, long first) => _pending.Add(new Change(Kind.Truncate, group, first, []));
+    public void Truncate(long group, long first) => _unflushedChanges.Add(new Change(Kind.Truncate, group, first, []));
 
-    public void Release(long group, long last) => _pending.Add(new Change(Kind.Release, group, last, []));
+    public void Release(long group, long last) => _unflushedChanges.Add(new Change(Kind.Release, group, last, []));
 
-    public void WriteHardState(long group, ReadOnlySpan<byte> state) => _pending.Add(new Change(Kind.State, group, 0, state.ToArray()));
+    public void WriteHardState(long group, ReadOnlySpan<byte> state) => _unflushedChanges.Add(new Change(Kind.HardState, group, 0, state.ToArray()));
 
-    public byte[]? ReadHardState(long group) => _states.GetValueOrDefault(group)?.ToArray();
+    public byte[]? ReadHardState(long group) => _hardStates.GetValueOrDefault(group)?.ToArray();
 
     public IEnumerable<byte[]> Read(long group, long first, long last)
     {
@@ -101,7 +103,7 @@ internal sealed class SimulatedLogStore : ILogStore
     {
         using MemoryStream body = new();
         using BinaryWriter writer = new(body);
-        foreach (Change change in _pending)
+        foreach (Change change in _unflushedChanges)
         {
             writer.Write((byte)change.Kind);
             writer.Write(change.Group);
@@ -110,7 +112,7 @@ internal sealed class SimulatedLogStore : ILogStore
             writer.Write(change.Bytes);
             Apply(change);
         }
-        _pending.Clear();
+        _unflushedChanges.Clear();
         byte[] bytes = body.ToArray();
         _file.Write(_endOffset, [.. BitConverter.GetBytes(bytes.Length), .. SHA256.HashData(bytes), .. bytes]);
         _endOffset += HeaderBytes + bytes.Length;
@@ -119,9 +121,9 @@ internal sealed class SimulatedLogStore : ILogStore
 
     public void Dispose() => _file.Dispose();
 
-    private static IEnumerable<(int Start, int End)> Frames(byte[] content, int from = 0)
+    private static IEnumerable<(int Start, int End)> Frames(byte[] content, int startOffset = 0)
     {
-        for (int offset = from; content.Length - offset >= HeaderBytes;)
+        for (int offset = startOffset; content.Length - offset >= HeaderBytes;)
         {
             int length = BitConverter.ToInt32(content, offset);
             if (length < 0 || length > content.Length - offset - HeaderBytes
@@ -136,17 +138,17 @@ internal sealed class SimulatedLogStore : ILogStore
 
     private void Apply(Change change)
     {
-        if (change.Kind == Kind.State)
-            _states[change.Group] = change.Bytes;
+        if (change.Kind == Kind.HardState)
+            _hardStates[change.Group] = change.Bytes;
         else if (change.Kind == Kind.Append)
             _entries.Add((change.Group, change.Index), change.Bytes);
         else
-            Remove(change.Group, index => change.Kind == Kind.Release ? index <= change.Index : index >= change.Index);
+            RemoveEntries(change.Group, index => change.Kind == Kind.Release ? index <= change.Index : index >= change.Index);
     }
 
-    private void Remove(long group, Func<long, bool> isRemoved)
+    private void RemoveEntries(long group, Func<long, bool> shouldRemove)
     {
-        foreach ((long, long) key in _entries.Keys.Where(key => key.Group == group && isRemoved(key.Index)).ToArray())
+        foreach ((long, long) key in _entries.Keys.Where(key => key.Group == group && shouldRemove(key.Index)).ToArray())
             _entries.Remove(key);
     }
 

@@ -20,7 +20,7 @@ public sealed class SimulatedNode : INetworkMember
     private readonly bool _isInitialMember;
     private SimulatedProcess? _process;
     private (SimulatedDisk Disk, long Incarnation)? _unmountedDisk;
-    private bool _joinsExisting;
+    private bool _joinsExistingCluster;
     private long _diskCount;
 
     internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitial, SplittableRandom random)
@@ -99,7 +99,7 @@ public sealed class SimulatedNode : INetworkMember
     internal Func<Command, Command>? CommandCorruptor { get; set; }
 
     /// <summary>The number of running actions whose results are trusted. <see cref="CommandCorruptor"/> is postponed until they have ended.</summary>
-    internal int ActionsBlockingCorruption { get; set; }
+    internal int CorruptionBlockingActionCount { get; set; }
 
     /// <summary>The last exception that the state machine threw while applying commands.</summary>
     internal Exception? MachineFailure { get; set; }
@@ -206,11 +206,11 @@ public sealed class SimulatedNode : INetworkMember
     /// </param>
     public void Wipe(bool waits = false)
     {
-        _joinsExisting = waits;
+        _joinsExistingCluster = waits;
         Crash();
         Disk = new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults };
         Incarnation = 0;
-        _cluster.Checks.OnWiped(Id);
+        _cluster.InvariantChecker.OnWiped(Id);
     }
 
     /// <summary>Proposes a command at this member, which must be up.</summary>
@@ -253,9 +253,9 @@ public sealed class SimulatedNode : INetworkMember
     internal void SwapVolume()
     {
         Crash();
-        if (_unmountedDisk is { } original)
+        if (_unmountedDisk is { } originalDisk)
         {
-            ((Disk, Incarnation), _unmountedDisk) = (original, null);
+            ((Disk, Incarnation), _unmountedDisk) = (originalDisk, null);
             return;
         }
         _unmountedDisk = (Disk, Incarnation);
@@ -266,7 +266,7 @@ public sealed class SimulatedNode : INetworkMember
     internal void RestoreDisk(IReadOnlyDictionary<string, byte[]> files)
     {
         long incarnation = Incarnation;
-        Wipe(_joinsExisting);
+        Wipe(_joinsExistingCluster);
         foreach ((string path, byte[] content) in files)
             Disk.WriteFile(path, content);
         Incarnation = incarnation;
@@ -326,7 +326,7 @@ public sealed class SimulatedNode : INetworkMember
         BootNumber++;
         ProcessFormats = Formats;
         StartFailure = null;
-        SimulatedProcess process = new(_cluster, this, _isInitialMember && !_joinsExisting, _random.Fork($"process {BootNumber}"));
+        SimulatedProcess process = new(_cluster, this, _isInitialMember && !_joinsExistingCluster, _random.Fork($"process {BootNumber}"));
         _process = process;
         process.Begin();
     }
@@ -340,7 +340,7 @@ public sealed class SimulatedNode : INetworkMember
             _cluster.Events.ScheduleAfter(0, onExited);
         _process = null;
         BootNumber++;
-        _cluster.Checks.OnCrashed(Id);
+        _cluster.InvariantChecker.OnCrashed(Id);
         _cluster.Network.OnMemberCrashed(Id);
     }
 

@@ -32,30 +32,31 @@ internal sealed class SimulatedProcess
     /// <summary>Opens what the member's disk holds.</summary>
     /// <param name="cluster">The cluster.</param>
     /// <param name="node">The member.</param>
-    /// <param name="isInitial">Whether the member bootstraps the cluster if its disk is empty. Otherwise it waits to be added.</param>
+    /// <param name="isInitialMember">Whether the member bootstraps the cluster if its disk is empty. Otherwise it waits to be added.</param>
     /// <param name="random">The source of all of the run's random choices.</param>
-    public SimulatedProcess(SimulatedCluster cluster, SimulatedNode node, bool isInitial, SplittableRandom random)
+    public SimulatedProcess(SimulatedCluster cluster, SimulatedNode node, bool isInitialMember, SplittableRandom random)
     {
         (_cluster, _node) = (cluster, node);
         Scheduler = new SimulatedProcessScheduler(cluster, node, this, random.Fork("scheduler"));
         _probe = new SimulationNodeProbe(cluster, node, this);
-        RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitial, Scheduler, _probe, setup =>
+        RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitialMember, Scheduler, _probe, setup =>
         {
             _transportSetup = setup;
             return new SimulatedTransport(cluster, node, this);
         });
-        DataDirectory directory = DataDirectory.Acquire(node.Disk.Root, owns: false);
+        DataDirectory directory = DataDirectory.Acquire(node.Disk.Root, ownsRoot: false);
         WriteAheadLog log = OpenLog(directory.Root);
-        _host = new HostRuntime(options, directory, log.Identity, log, null, []) { Envelopes = new EnvelopePool(poisons: true) };
+        _host = new HostRuntime(options, directory, log.Identity, log, null, []) { EnvelopePool = new EnvelopePool(poisons: true) };
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();
         _group = new GroupRuntime(default, options.AllMembers(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
         RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
-        for (int number = 0; isInitial && number < cluster.Options.ExtraGroupCount; number++)
+        for (int groupNumber = 0; isInitialMember && groupNumber < cluster.Options.ExtraGroupCount; groupNumber++)
         {
-            RaftNodeOptions optionsWithoutProbe = cluster.Options.CreateNodeOptions(node, isInitial, Scheduler, probe: null, openTransport: null);
-            ExtraGroups.Add(new ExtraRaftGroup(number, cluster, node, _host, optionsWithoutProbe, random.Fork($"group {number}")));
+            RaftNodeOptions optionsWithoutProbe = cluster.Options.CreateNodeOptions(
+                node, isInitialMember, Scheduler, probe: null, openTransport: null);
+            ExtraGroups.Add(new ExtraRaftGroup(groupNumber, cluster, node, _host, optionsWithoutProbe, random.Fork($"group {groupNumber}")));
         }
         if (ExtraGroups.Count > 0)
             _host.EnableSharedLogCompaction();
@@ -76,7 +77,7 @@ internal sealed class SimulatedProcess
     public SimulatedProcessScheduler Scheduler { get; }
 
     /// <summary>The memory pool for proposals. Returned memory is overwritten, to expose any use after release.</summary>
-    public EnvelopePool? EnvelopePool => _group.Envelopes;
+    public EnvelopePool? EnvelopePool => _group.EnvelopePool;
 
     public bool IsPaused { get; private set; }
 
@@ -109,7 +110,7 @@ internal sealed class SimulatedProcess
         _host.Log.Dispose();
     }
 
-    public void CheckDurableBeforeSend(Message message) => _probe.Check(() => DurableBeforeSendChecker.Verify(message, _host.Log));
+    public void CheckDurableBeforeSend(Message message) => _probe.RunCheck(() => DurableBeforeSendChecker.Verify(message, _host.Log));
 
     public void Pause()
     {
@@ -149,13 +150,13 @@ internal sealed class SimulatedProcess
         RunOrDefer(() => _transportSetup.Receiver.DatagramHeard(from, group, datagram));
 
     /// <summary>Opens a snapshot for another member. For tests of the transport alone, the state machine may serve one itself.</summary>
-    public void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) => RaftNode.CallInProcess(
+    public void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> onOpened, Action onFailed) => RaftNode.CallInProcess(
         () => Machine is ISnapshotSource source
             ? new ValueTask<ISnapshotReader?>(source.Open(group, atLeast))
             : new ValueTask<ISnapshotReader?>(((HostSnapshotSource)_transportSetup.Snapshots).OpenAsync(group, atLeast)),
         WriteOutcome.NotApplied,
-        opened,
-        _ => failed());
+        onOpened,
+        _ => onFailed());
 
     /// <summary>Runs work now, or when a paused process resumes. The work is dropped if the process ends first.</summary>
     public void RunOrDefer(Action work)

@@ -25,10 +25,10 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
     public override long GetTimestamp()
     {
         long now = cluster.NowMicros;
-        long elapsed = (now - _clockLastReadAt) * cluster.Options.TickMicros / node.Conditions.TickMicros;
+        long elapsedMicros = (now - _clockLastReadAt) * cluster.Options.TickMicros / node.Conditions.TickMicros;
         // Update the reading only if time has elapsed, so that a slow clock that is read every microsecond still advances.
-        if (elapsed > 0)
-            (_clockMicros, _clockLastReadAt) = (_clockMicros + elapsed, now);
+        if (elapsedMicros > 0)
+            (_clockMicros, _clockLastReadAt) = (_clockMicros + elapsedMicros, now);
         return _clockMicros;
     }
 
@@ -43,22 +43,22 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
     protected override void ScheduleAfter(TimeSpan delay, Action work)
     {
         // A fast clock must not round a delay down to zero, or a timer would fire at the same instant forever.
-        long microsMin = delay > TimeSpan.Zero ? 1 : 0;
-        long micros = (long)delay.TotalMicroseconds * node.Conditions.TickMicros / cluster.Options.TickMicros;
-        cluster.Events.ScheduleAfter(Math.Max(microsMin, micros), () => process.RunOrDefer(work));
+        long delayMicrosMin = delay > TimeSpan.Zero ? 1 : 0;
+        long scaledDelayMicros = (long)delay.TotalMicroseconds * node.Conditions.TickMicros / cluster.Options.TickMicros;
+        cluster.Events.ScheduleAfter(Math.Max(delayMicrosMin, scaledDelayMicros), () => process.RunOrDefer(work));
     }
 
     // A job cannot be suspended, so its duration passes first, and then it runs atomically.
     private void Schedule(ExecutorKind kind, Action job)
     {
-        long microsMax = kind switch
+        long delayMicrosMax = kind switch
         {
             ExecutorKind.Loop => LoopWakeDelayMicrosMax,
             ExecutorKind.Log or ExecutorKind.Checkpoint => node.Conditions.DiskMicrosMax,
             _ => node.Conditions.DiskMicrosMax / 4,
         };
-        Action run = kind == ExecutorKind.Log ? () => RunUnlessDiskHangs(job) : job;
-        cluster.Events.ScheduleAfter(1 + Random.Next(Math.Max(1, microsMax)), () => process.RunOrDefer(run));
+        Action runJob = kind == ExecutorKind.Log ? () => RunUnlessDiskHangs(job) : job;
+        cluster.Events.ScheduleAfter(1 + Random.Next(Math.Max(1, delayMicrosMax)), () => process.RunOrDefer(runJob));
     }
 
     private void RunUnlessDiskHangs(Action job)
@@ -103,7 +103,7 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
         {
             if (!_jobs.TryDequeue(out Job job))
                 return;
-            using DedicatedThread.Scope scope = new(SyncContext);
+            using DedicatedThread.SynchronizationContextScope scope = new(SyncContext);
             try
             {
                 job.Run();

@@ -13,7 +13,7 @@ internal sealed class SimulatedRaftNode(
 {
     private const double BusyChance = 0.6;
 
-    private readonly LinkedList<Action<RaftKvException>> _inFlight = new();
+    private readonly LinkedList<Action<RaftKvException>> _inFlightFailureCallbacks = new();
     private RaftNodeStatus? _finalStatus;
 
     public TimeProvider Time => runtime.Time;
@@ -22,7 +22,7 @@ internal sealed class SimulatedRaftNode(
 
     public NodeId? Leader => _finalStatus is null ? runtime.Leader : null;
 
-    public Task<RaftKvException?> Stopped => field ??= StoppedAsync();
+    public Task<RaftKvException?> Stopped => field ??= WaitForStopAsync();
 
     public ClusterMembers Members => runtime.Members;
 
@@ -61,10 +61,11 @@ internal sealed class SimulatedRaftNode(
     {
         if (_finalStatus?.StopReason is { } stopReason)
         {
-            ScheduleResponse(() => onFailure(Failure(stopReason, WriteOutcome.NotApplied)));
+            ScheduleResponse(() => onFailure(CreateFailure(stopReason, WriteOutcome.NotApplied)));
             return;
         }
-        LinkedListNode<Action<RaftKvException>> request = _inFlight.AddLast(reason => onFailure(Failure(reason, outcomeOfCrash)));
+        LinkedListNode<Action<RaftKvException>> request = _inFlightFailureCallbacks.AddLast(
+            reason => onFailure(CreateFailure(reason, outcomeOfCrash)));
         process.RunOrDefer(() => _ = RunCallAsync());
 
         async Task RunCallAsync()
@@ -81,7 +82,7 @@ internal sealed class SimulatedRaftNode(
             }
             if (process.HasEnded)
                 return;
-            _inFlight.Remove(request);
+            _inFlightFailureCallbacks.Remove(request);
             ScheduleResponse(respond);
         }
     }
@@ -89,27 +90,27 @@ internal sealed class SimulatedRaftNode(
     /// <summary>Fails the requests in flight when the process has ended.</summary>
     public void OnProcessEnded()
     {
-        RaftNodeStatus last = runtime.Status;
+        RaftNodeStatus lastStatus = runtime.Status;
         RaftKvException exitError = new("The member's simulated process is no longer running.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Stopped,
         };
         _finalStatus = new RaftNodeStatus
         {
-            NodeId = last.NodeId,
-            Raft = last.Raft,
-            Applied = last.Applied,
-            ActiveFormat = last.ActiveFormat,
+            NodeId = lastStatus.NodeId,
+            Raft = lastStatus.Raft,
+            Applied = lastStatus.Applied,
+            ActiveFormat = lastStatus.ActiveFormat,
             PendingProposals = 0,
             PendingReads = 0,
-            StopReason = last.StopReason ?? exitError,
+            StopReason = lastStatus.StopReason ?? exitError,
         };
-        foreach (Action<RaftKvException> fail in _inFlight)
-            ScheduleResponse(() => fail(_finalStatus.StopReason));
-        _inFlight.Clear();
+        foreach (Action<RaftKvException> failCall in _inFlightFailureCallbacks)
+            ScheduleResponse(() => failCall(_finalStatus.StopReason));
+        _inFlightFailureCallbacks.Clear();
     }
 
-    private static RaftKvException Failure(RaftKvException reason, WriteOutcome outcome) =>
+    private static RaftKvException CreateFailure(RaftKvException reason, WriteOutcome outcome) =>
         new(reason.Message, outcome, null, reason) { Error = reason.Error };
 
     private static async ValueTask<bool> AwaitCompletion(ValueTask call)
@@ -118,12 +119,12 @@ internal sealed class SimulatedRaftNode(
         return true;
     }
 
-    private Task<RaftKvException?> StoppedAsync()
+    private Task<RaftKvException?> WaitForStopAsync()
     {
-        TaskCompletionSource<RaftKvException?> stopped = new();
-        CallInProcess(() => new ValueTask<RaftKvException?>(runtime.Stopped), WriteOutcome.NotApplied, stopped.SetResult, _ =>
-            stopped.SetResult(_finalStatus!.StopReason));
-        return stopped.Task;
+        TaskCompletionSource<RaftKvException?> stopReasonSource = new();
+        CallInProcess(() => new ValueTask<RaftKvException?>(runtime.Stopped), WriteOutcome.NotApplied, stopReasonSource.SetResult, _ =>
+            stopReasonSource.SetResult(_finalStatus!.StopReason));
+        return stopReasonSource.Task;
     }
 
     private Task<T> WriteAsync<T>(ReadOnlyMemory<byte> payload, Func<ReadOnlyMemory<byte>, ValueTask<T>> write)

@@ -23,15 +23,15 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
     public void Send(Message message)
     {
         if (message.Group == default)
-            cluster.Checks.ElectionChecker.OnSend(message);
+            cluster.InvariantChecker.ElectionChecker.OnSend(message);
         process.CheckDurableBeforeSend(message);
         Network?.Send(message);
     }
 
     public void Announce(GroupId group, LogIndex applied)
     {
-        foreach (NodeId other in _peers)
-            Network?.SendProgress(node.Id, other, group, applied);
+        foreach (NodeId peer in _peers)
+            Network?.SendProgress(node.Id, peer, group, applied);
     }
 
     public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers) => _peers = [.. peers.Keys.Where(peer => peer != node.Id).Order()];

@@ -14,12 +14,12 @@ internal sealed class SimulationNodeProbe(SimulatedCluster cluster, SimulatedNod
     /// <summary>The core of the current driver.</summary>
     public RaftCore Core { get; private set; } = null!;
 
-    public IStateMachine Intercept(IStateMachine machine) => new CheckedStateMachine(machine, node, cluster.Checks, this);
+    public IStateMachine Intercept(IStateMachine machine) => new CheckedStateMachine(machine, node, cluster.InvariantChecker, this);
 
     public INodeObserver Intercept(INodeObserver observer, RaftCore core, NodeDriverOptions options)
     {
         // A new core has lost the volatile state of the previous one, as after a crash.
-        cluster.Checks.OnCrashed(node.Id);
+        cluster.InvariantChecker.OnCrashed(node.Id);
         (Core, _isNewDriver) = (core, true);
         (node.Incarnation, node.IsAwaitingRebuild) = (options.Incarnation, options.IsDistrusted);
         return new CheckingNodeObserver(cluster, node, this, observer);
@@ -27,10 +27,10 @@ internal sealed class SimulationNodeProbe(SimulatedCluster cluster, SimulatedNod
 
     public EntryLimits Intercept(in EntryLimits limits)
     {
-        long window = Math.Min(limits.WindowBytes, cluster.Options.EntryWindowBytes);
+        long windowBytes = Math.Min(limits.WindowBytes, cluster.Options.EntryWindowBytes);
         return node.Conditions.EntryBytesMax is { } bytes
-            ? new EntryLimits(Math.Min(window, bytes), Math.Clamp(bytes, 1, limits.ApplyBytes), bytes)
-            : limits with { WindowBytes = window };
+            ? new EntryLimits(Math.Min(windowBytes, bytes), Math.Clamp(bytes, 1, limits.ApplyBytes), bytes)
+            : limits with { WindowBytes = windowBytes };
     }
 
     public void BeforePersist(Ready ready) => _durabilityChecker.Add(ready);
@@ -39,20 +39,20 @@ internal sealed class SimulationNodeProbe(SimulatedCluster cluster, SimulatedNod
     {
         switch (input)
         {
-            case PersistedInput persisted:
-                TraceEvent("wrote up to Ready", persisted.ReadyNumber);
-                Check(() => _durabilityChecker.Verify(persisted.ReadyNumber, process.Log));
+            case PersistedInput persistedInput:
+                TraceEvent("wrote up to Ready", persistedInput.ReadyNumber);
+                RunCheck(() => _durabilityChecker.Verify(persistedInput.ReadyNumber, process.Log));
                 break;
-            case AppliedInput applied:
-                TraceEvent("applied", applied.Through.Index.Value);
-                Check(() => cluster.OnApplied?.Invoke(node));
+            case AppliedInput appliedInput:
+                TraceEvent("applied", appliedInput.Through.Index.Value);
+                RunCheck(() => cluster.OnApplied?.Invoke(node));
                 break;
             case StateFetchedInput:
                 node.BeforeSnapshotInstall?.Invoke();
                 break;
             case MachineInstalledInput:
                 TraceEvent("installed");
-                Check(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Replaced));
+                RunCheck(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Replaced));
                 break;
             default:
                 break;
@@ -69,9 +69,9 @@ internal sealed class SimulationNodeProbe(SimulatedCluster cluster, SimulatedNod
                 + "so a caller's continuation could run inline in the loop.");
         }
         if (_isNewDriver && process.Driver.StopReason is null)
-            Check(() => cluster.Checks.CheckFormatSupported(node, Core.Status.Configuration));
+            RunCheck(() => cluster.InvariantChecker.CheckFormatSupported(node, Core.Status.Configuration));
         _isNewDriver = false;
-        cluster.Checks.ElectionChecker.OnInput(node.Id, Core, input);
+        cluster.InvariantChecker.ElectionChecker.OnInput(node.Id, Core, input);
     }
 
     public void TraceEvent(string description, long number = 0)
@@ -84,7 +84,7 @@ internal sealed class SimulationNodeProbe(SimulatedCluster cluster, SimulatedNod
     /// Runs a check from inside the runtime. The runtime would turn an exception into a stopped member, so a violation is saved and thrown at the end
     /// of the step. A storage failure during the check still stops the member.
     /// </summary>
-    public void Check(Action check)
+    public void RunCheck(Action check)
     {
         if (process.HasEnded)
             return;

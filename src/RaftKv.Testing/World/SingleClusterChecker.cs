@@ -11,7 +11,7 @@ internal sealed class SingleClusterChecker
     private readonly HashSet<NodeId> _membersWithData = [];
     private Term _bootstrapTerm;
     private Term _lastCheckedTerm;
-    private long _identity;
+    private long _clusterIdentity;
 
     public void Check(NodeId member, RaftCore core)
     {
@@ -24,10 +24,11 @@ internal sealed class SingleClusterChecker
         }
         if (_membersWithData.Add(member) && _membersWithData.Count == 1)
             _bootstrapTerm = core.Term;
-        long identity = core.ConfigurationAt(core.Commit).Identity;
-        if (identity != 0 && _identity != 0 && identity != _identity)
-            throw new SimulationException($"Member {member} belongs to cluster {identity:x16}, but cluster {_identity:x16} already exists.");
-        _identity = identity == 0 ? _identity : identity;
+        long clusterIdentity = core.ConfigurationAt(core.Commit).Identity;
+        if (clusterIdentity != 0 && _clusterIdentity != 0 && clusterIdentity != _clusterIdentity)
+            throw new SimulationException(
+                $"Member {member} belongs to cluster {clusterIdentity:x16}, but cluster {_clusterIdentity:x16} already exists.");
+        _clusterIdentity = clusterIdentity == 0 ? _clusterIdentity : clusterIdentity;
     }
 
     /// <summary>
@@ -37,7 +38,7 @@ internal sealed class SingleClusterChecker
     {
         if (!_membersWithData.Remove(member) || _membersWithData.Count > 0)
             return false;
-        (_identity, _lastCheckedTerm) = (0, Term.Zero);
+        (_clusterIdentity, _lastCheckedTerm) = (0, Term.Zero);
         return true;
     }
 

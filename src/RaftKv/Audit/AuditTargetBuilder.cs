@@ -24,7 +24,7 @@ internal sealed class AuditTargetBuilder
     // The fields of the entry itself. A request's field of the same name gets a prefix, so that it is not mistaken for the caller's.
     private static readonly HashSet<string> ReservedFieldNames = ["user", "account", "remote", "via", "member", "reason"];
 
-    private readonly StringBuilder _pairs = new();
+    private readonly StringBuilder _fieldsText = new();
     private bool _isTruncated;
 
     /// <summary>Escapes text from a user, so that it cannot end its quotes or its line, or control a terminal.</summary>
@@ -33,10 +33,10 @@ internal sealed class AuditTargetBuilder
     /// <summary>Adds a number, a Boolean or the name of a constant.</summary>
     public void AddLiteral(string path, string literal)
     {
-        _isTruncated |= _pairs.Length > LengthMax;
+        _isTruncated |= _fieldsText.Length > LengthMax;
         if (!_isTruncated)
         {
-            _pairs.Append(_pairs.Length == 0 ? "" : " ").Append(ReservedFieldNames.Contains(path) ? "target." : "").Append(path).Append('=')
+            _fieldsText.Append(_fieldsText.Length == 0 ? "" : " ").Append(ReservedFieldNames.Contains(path) ? "target." : "").Append(path).Append('=')
                 .Append(literal);
         }
     }
@@ -79,26 +79,26 @@ internal sealed class AuditTargetBuilder
             : Encoding.UTF8.GetBytes(text));
     }
 
-    public override string ToString() => _isTruncated ? $"{_pairs} truncated=true" : _pairs.ToString();
+    public override string ToString() => _isTruncated ? $"{_fieldsText} truncated=true" : _fieldsText.ToString();
 
     private static string FieldOf(string path) => path[(path.LastIndexOf('.') + 1)..];
 
     private static string Escape(ReadOnlySpan<byte> text)
     {
-        StringBuilder escaped = new();
+        StringBuilder escapedText = new();
         for (int offset = 0, length; offset < text.Length; offset += length)
         {
             if (offset >= TextBytesMax)
-                return escaped.Append("\\...").ToString();
+                return escapedText.Append("\\...").ToString();
             if (Rune.DecodeFromUtf8(text[offset..], out Rune rune, out length) == OperationStatus.Done && IsVisible(rune))
             {
-                escaped.Append(rune.Value is '"' or '\\' ? "\\" : "").Append(rune.ToString());
+                escapedText.Append(rune.Value is '"' or '\\' ? "\\" : "").Append(rune.ToString());
                 continue;
             }
-            foreach (byte part in text.Slice(offset, length))
-                escaped.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
+            foreach (byte utf8Byte in text.Slice(offset, length))
+                escapedText.Append(CultureInfo.InvariantCulture, $"\\x{utf8Byte:x2}");
         }
-        return escaped.ToString();
+        return escapedText.ToString();
     }
 
     private static bool IsVisible(Rune rune) => Rune.GetUnicodeCategory(rune)

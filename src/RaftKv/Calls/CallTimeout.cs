@@ -1,13 +1,13 @@
 namespace RaftKv.Calls;
 
 /// <summary>The request timeout of a member or a client.</summary>
-/// <param name="Time">The clock.</param>
+/// <param name="TimeProvider">The clock.</param>
 /// <param name="Duration">How long a call may take.</param>
 /// <param name="FindOutage">Returns why no request can be served now, or null if no reason is known.</param>
-internal sealed record CallTimeout(TimeProvider Time, TimeSpan Duration, Func<RaftKvException?>? FindOutage = null)
+internal sealed record CallTimeout(TimeProvider TimeProvider, TimeSpan Duration, Func<RaftKvException?>? FindOutage = null)
 {
     /// <summary>Starts the deadline of a call.</summary>
-    public StoreCallDeadline StartDeadline() => new(this, Time.GetTimestamp());
+    public StoreCallDeadline StartDeadline() => new(this, TimeProvider.GetTimestamp());
 
     /// <summary>Creates the error for a call whose deadline has passed.</summary>
     public RaftKvException CreateTimeoutError(WriteOutcome outcome) => outcome == WriteOutcome.Unknown

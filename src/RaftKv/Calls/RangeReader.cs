@@ -11,7 +11,7 @@ namespace RaftKv;
 /// </remarks>
 public sealed class RangeReader : IDisposable
 {
-    private const int SkimBatchBytes = 64 * 1024;
+    private const int KeyScanBatchBytes = 64 * 1024;
 
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
@@ -20,7 +20,7 @@ public sealed class RangeReader : IDisposable
     private readonly RangeOptions _options;
     private KeyRange? _remainingRange;
     private long _returnedCount;
-    private long? _count;
+    private long? _totalKeyCount;
 
     internal RangeReader(StoreReader reader, MvccStore store, KeyRange keys, RangeOptions options)
     {
@@ -30,7 +30,7 @@ public sealed class RangeReader : IDisposable
         if (options.Revision <= 0 || (options.Revision <= Revision && options.Revision >= _view.CompactedRevision))
             return;
         using (_view)
-            StoreReader.Require(options.Revision > Revision ? RevisionStatus.Future : RevisionStatus.Compacted, options.Revision, _view);
+            StoreReader.EnsureReadable(options.Revision > Revision ? RevisionStatus.Future : RevisionStatus.Compacted, options.Revision, _view);
     }
 
     /// <summary>The store revision of the snapshot.</summary>
@@ -43,7 +43,7 @@ public sealed class RangeReader : IDisposable
     public bool More { get; private set; }
 
     /// <summary>Counts the keys in the range, ignoring the limit and the revision filters.</summary>
-    public long Count() => _count ??= RunQuery(MvccQueries.Count(_keys, _options.Revision)).Count;
+    public long Count() => _totalKeyCount ??= RunQuery(MvccQueries.Count(_keys, _options.Revision)).Count;
 
     /// <summary>Reads the next pairs. It returns at least one pair, unless none are left.</summary>
     /// <param name="bytesMax">The maximum size of the result, counting keys, values and 64 bytes per pair.</param>
@@ -70,7 +70,7 @@ public sealed class RangeReader : IDisposable
         ArgumentNullException.ThrowIfNull(visit);
         while (!IsDone)
         {
-            foreach (Storage.Mvcc.KeyValue pair in ReadNextPage(keysOnly: true, SkimBatchBytes))
+            foreach (Storage.Mvcc.KeyValue pair in ReadNextPage(keysOnly: true, KeyScanBatchBytes))
                 visit(MvccQueries.ToPair(pair), _options.KeysOnly ? 0 : (int)pair.ValueLength);
         }
     }
@@ -83,20 +83,20 @@ public sealed class RangeReader : IDisposable
 
     private IReadOnlyList<Storage.Mvcc.KeyValue> ReadNextPage(bool keysOnly, int bytesMax, Memory<byte> buffer = default)
     {
-        if (_remainingRange is not { } rest)
+        if (_remainingRange is not { } remainingRange)
             return [];
         long limit = _options.Limit > 0 ? _options.Limit - _returnedCount : 0;
-        Storage.Mvcc.RangeResult part = RunQuery(MvccQueries.NextPage(rest, _options, limit, keysOnly, bytesMax, buffer));
-        _returnedCount += part.Items.Count;
-        _remainingRange = part.IsCut ? rest.After(part.Items[^1].Key) : null;
-        More = part is { IsCut: false, More: true };
+        Storage.Mvcc.RangeResult page = RunQuery(MvccQueries.CreateNextPageQuery(remainingRange, _options, limit, keysOnly, bytesMax, buffer));
+        _returnedCount += page.Items.Count;
+        _remainingRange = page.IsCut ? remainingRange.After(page.Items[^1].Key) : null;
+        More = page is { IsCut: false, More: true };
         if (IsDone && !More && !_options.HasRevisionFilter)
-            _count = _returnedCount;
-        return part.Items;
+            _totalKeyCount = _returnedCount;
+        return page.Items;
     }
 
     private Storage.Mvcc.RangeResult RunQuery(RangeQuery query) => _reader.WithStore(store => store == _store
-        ? ThrowIfDropped(_view.Range(query))
+        ? ThrowIfValueDropped(_view.Range(query))
         : throw new RaftKvException(
             "The range read was interrupted, because the store was replaced by a snapshot from another member.", WriteOutcome.NotApplied)
         {
@@ -104,10 +104,10 @@ public sealed class RangeReader : IDisposable
         });
 
     // Throws if a value was dropped from the history. This applies to Skim too, which reads no values but reports their lengths.
-    private Storage.Mvcc.RangeResult ThrowIfDropped(Storage.Mvcc.RangeResult found)
+    private Storage.Mvcc.RangeResult ThrowIfValueDropped(Storage.Mvcc.RangeResult result)
     {
         if (!_options.KeysOnly)
-            DroppedValueDetector.ThrowIfDropped(_view, _options.Revision, found.Items);
-        return found;
+            DroppedValueDetector.ThrowIfDropped(_view, _options.Revision, result.Items);
+        return result;
     }
 }

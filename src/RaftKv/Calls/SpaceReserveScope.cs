@@ -11,13 +11,13 @@ internal sealed class SpaceReserveScope : IDisposable
 {
     private static readonly AsyncLocal<SpaceReserveScope?> _current = new();
 
-    private readonly SpaceReserveScope? _outer = _current.Value;
+    private readonly SpaceReserveScope? _outerScope = _current.Value;
     private volatile SpaceReserveUse _use;
 
     public SpaceReserveScope(SpaceReserveUse use) => (_use, _current.Value) = (use, this);
 
-    public static SpaceReserveUse Current => _current.Value?._use ?? SpaceReserveUse.None;
+    public static SpaceReserveUse CurrentUse => _current.Value?._use ?? SpaceReserveUse.None;
 
     /// <summary>Ends the scope, also for timers and background tasks that have captured it.</summary>
-    public void Dispose() => (_use, _current.Value) = (SpaceReserveUse.None, _outer);
+    public void Dispose() => (_use, _current.Value) = (SpaceReserveUse.None, _outerScope);
 }

@@ -7,24 +7,25 @@ namespace RaftKv.Calls;
 /// Each step already ends within one request timeout of its own start. Only a step that starts late needs a timer, so ordinary calls allocate none.
 /// A step that outlasts the deadline continues in the background until its own timeout.
 /// </remarks>
-internal readonly struct StoreCallDeadline(CallTimeout? timeout, long start)
+internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimestamp)
 {
     // A step that starts within this share of the timeout relies on its own timeout.
     private const double JustStartedFraction = 0.02;
 
     /// <summary>The time until the deadline. It is negative afterward.</summary>
-    public TimeSpan Remaining => timeout is null ? TimeSpan.MaxValue : timeout.Duration - timeout.Time.GetElapsedTime(start);
+    public TimeSpan RemainingTime => timeout is null ? TimeSpan.MaxValue : timeout.Duration - timeout.TimeProvider.GetElapsedTime(startTimestamp);
 
-    private bool HasJustStarted => timeout is null || timeout.Time.GetElapsedTime(start) < timeout.Duration * JustStartedFraction;
+    private bool HasJustStarted => timeout is null || timeout.TimeProvider.GetElapsedTime(startTimestamp) < timeout.Duration * JustStartedFraction;
 
     /// <summary>Waits for a step that changes nothing for the caller, at most until the deadline.</summary>
-    public ValueTask WithDeadline(ValueTask step) => step.IsCompleted || HasJustStarted ? step : WaitAsync(step.AsTask(), WriteOutcome.NotApplied);
+    public ValueTask WithDeadline(ValueTask stepTask) =>
+        stepTask.IsCompleted || HasJustStarted ? stepTask : WaitAsync(stepTask.AsTask(), WriteOutcome.NotApplied);
 
     /// <summary>Waits for a step, at most until the deadline.</summary>
-    /// <param name="step">The step.</param>
+    /// <param name="stepTask">The step.</param>
     /// <param name="outcome">The call's outcome if the deadline passes first.</param>
-    public ValueTask<T> WithDeadline<T>(ValueTask<T> step, WriteOutcome outcome) =>
-        step.IsCompleted || HasJustStarted ? step : WaitForResultAsync(step.AsTask(), outcome);
+    public ValueTask<T> WithDeadline<T>(ValueTask<T> stepTask, WriteOutcome outcome) =>
+        stepTask.IsCompleted || HasJustStarted ? stepTask : WaitForResultAsync(stepTask.AsTask(), outcome);
 
     /// <summary>Proposes a command, and waits for its result at most until the deadline. The payload must stay valid until then.</summary>
     public ValueTask<CommandResult> ProposeAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
@@ -35,27 +36,27 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long start)
     {
         if (node.Leader is null && node.Status.StopReason is null)
             await WaitAsync(node.WaitForLeaderAsync(cancellationToken), WriteOutcome.NotApplied).InPlace();
-        if (Remaining <= TimeSpan.Zero)
+        if (RemainingTime <= TimeSpan.Zero)
             throw timeout!.CreateTimeoutError(WriteOutcome.NotApplied);
         return await WithDeadline(node.ProposeAsync(payload, cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
-    private async ValueTask<T> WaitForResultAsync<T>(Task<T> step, WriteOutcome outcome)
+    private async ValueTask<T> WaitForResultAsync<T>(Task<T> stepTask, WriteOutcome outcome)
     {
-        await WaitAsync(step, outcome).InPlace();
-        return await step.InPlace();
+        await WaitAsync(stepTask, outcome).InPlace();
+        return await stepTask.InPlace();
     }
 
-    private async ValueTask WaitAsync(Task step, WriteOutcome outcome)
+    private async ValueTask WaitAsync(Task stepTask, WriteOutcome outcome)
     {
         try
         {
-            await step.WaitAsync(TimeSpan.FromTicks(Math.Max(0, Remaining.Ticks)), timeout!.Time).InPlace();
+            await stepTask.WaitAsync(TimeSpan.FromTicks(Math.Max(0, RemainingTime.Ticks)), timeout!.TimeProvider).InPlace();
         }
         catch (TimeoutException)
         {
             // Observe the abandoned step's failure, so that it raises no UnobservedTaskException.
-            _ = step.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+            _ = stepTask.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
             throw timeout!.CreateTimeoutError(outcome);
         }
     }

@@ -14,7 +14,7 @@ namespace RaftKv.Calls;
 /// state machine recognizes its <see cref="SessionStamp"/>.
 /// </summary>
 internal sealed class StoreProposer(
-    IRaftNode node, StoreRequestValidator rules, WriteAdmissionController admission, CallTimeout timeout, long inFlightBytesMax)
+    IRaftNode node, StoreRequestValidator validator, WriteAdmissionController admission, CallTimeout timeout, long inFlightBytesMax)
 {
     // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
     private const int LargeCommandBytesMin = 16 * 1024;
@@ -23,11 +23,11 @@ internal sealed class StoreProposer(
     private static readonly TimeSpan _formatWaitMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _formatPollInterval = TimeSpan.FromMilliseconds(20);
 
-    private static readonly TimeSpan _pauseMin = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan _pauseMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _retryPauseMax = TimeSpan.FromMilliseconds(500);
 
     private readonly WriteSession _session = new(node.DrawNumber);
-    private readonly FieldWriterPool _writers = new();
+    private readonly FieldWriterPool _writerPool = new();
     private volatile bool _hasFormatWaitExpired;
 
     // The total size of the large commands that are encoded and still await their results.
@@ -39,7 +39,7 @@ internal sealed class StoreProposer(
     public Func<StoreCommand, CancellationToken, ValueTask>? BeforeProposal { get; set; }
 
     /// <summary>The maximum encoded size of a command.</summary>
-    public int RequestBytesMax => rules.RequestBytesMax;
+    public int RequestBytesMax => validator.RequestBytesMax;
 
     /// <inheritdoc cref="WriteAdmissionController.RefusesPuts"/>
     public bool RefusesPuts => admission.RefusesPuts;
@@ -64,10 +64,11 @@ internal sealed class StoreProposer(
     {
         StoreCallDeadline deadline = timeout.StartDeadline();
         await RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
-        SessionStamp first = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, CreatesSession: true);
-        OperationCommand empty = new(Operation.Nested(Transaction.Always()));
-        await deadline.WithDeadline(ProposeAsync(empty, null, EnsureApplied, cancellationToken, first), WriteOutcome.NotApplied).InPlace();
-        return first.Session;
+        SessionStamp firstStamp = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, CreatesSession: true);
+        OperationCommand emptyCommand = new(Operation.Nested(Transaction.Always()));
+        await deadline.WithDeadline(
+            ProposeAsync(emptyCommand, null, EnsureApplied, cancellationToken, firstStamp), WriteOutcome.NotApplied).InPlace();
+        return firstStamp.SessionId;
     }
 
     /// <inheritdoc cref="KeyValueStore.WriteOnceAsync"/>
@@ -85,7 +86,7 @@ internal sealed class StoreProposer(
         SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, CreatesSession: false);
         return ProposeAsync(
             new OperationCommand(operation), operation,
-            static result => result.Status == StoreCommandStatus.SessionForgotten ? null : EnsureApplied(result).Operation, cancellationToken, stamp);
+            static result => result.Status == StoreCommandStatus.SessionEvicted ? null : EnsureApplied(result).Operation, cancellationToken, stamp);
     }
 
     /// <summary>Runs a command. Throws if the state machine rejects it.</summary>
@@ -103,9 +104,9 @@ internal sealed class StoreProposer(
         StoreCommand command, Operation? toValidate, Func<StoreResult, T> convert, CancellationToken cancellationToken,
         SessionStamp callerStamp = default)
     {
-        bool hasCallerStamp = callerStamp.Session != 0;
+        bool hasCallerStamp = callerStamp.SessionId != 0;
         if (toValidate is not null)
-            rules.Check(toValidate);
+            validator.Check(toValidate);
         bool isAdmitted = admission.TryAdmit(command);
         StoreCallDeadline deadline = timeout.StartDeadline();
         for (int attempt = 0; ; attempt++)
@@ -116,15 +117,15 @@ internal sealed class StoreProposer(
             (bool hasResult, bool shouldPause) = (false, false);
 
             // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
-            FieldWriter writer = _writers.Rent();
+            FieldWriter writer = _writerPool.Rent();
             int reservedBytes = 0;
             try
             {
                 ReadOnlyMemory<byte> payload = Encode(command, writer, hasCallerStamp, ref stamp, ref reservedBytes);
-                if (hasCallerStamp && stamp.Session == 0)
-                    return convert(new StoreResult { Status = StoreCommandStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
+                if (hasCallerStamp && stamp.SessionId == 0)
+                    return convert(new StoreResult { Status = StoreCommandStatus.SessionEvicted, Revision = 0, CompactedRevision = 0 });
                 if (!isAdmitted)
-                    await admission.WaitForSpaceAsync(command, deadline.Remaining, cancellationToken).InPlace();
+                    await admission.WaitForSpaceAsync(command, deadline.RemainingTime, cancellationToken).InPlace();
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await deadline.WithDeadline(RequireFormatAsync(payload.Span[0], cancellationToken)).InPlace();
                 if (BeforeProposal is { } beforeProposal)
@@ -135,14 +136,14 @@ internal sealed class StoreProposer(
                 {
                     result = DecodeResult(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace());
                 }
-                catch (RaftKvException failure) when (CanRetry(failure, stamp.Session != 0))
+                catch (RaftKvException failure) when (CanRetry(failure, stamp.SessionId != 0))
                 {
                     (result, mayHaveRun) = await RetryAsync(payload, stamp, failure, deadline, cancellationToken).InPlace();
                 }
-                hasResult = result.Status != StoreCommandStatus.SessionForgotten;
+                hasResult = result.Status != StoreCommandStatus.SessionEvicted;
                 if (!hasResult && !hasCallerStamp)
-                    shouldPause = !_session.Renew(stamp.Session);
-                if (IsFinal(result, payload, hasCallerStamp, mayHaveRun, deadline))
+                    shouldPause = !_session.Renew(stamp.SessionId);
+                if (IsFinalResult(result, payload, hasCallerStamp, mayHaveRun, deadline))
                 {
                     command.OnCompleted();
                     return convert(result);
@@ -153,36 +154,36 @@ internal sealed class StoreProposer(
             }
             finally
             {
-                _writers.Return(writer);
+                _writerPool.Return(writer);
                 if (reservedBytes > 0)
                     Interlocked.Add(ref _largeCommandBytesInFlight, -reservedBytes);
-                if (stamp.Session != 0 && !hasCallerStamp)
+                if (stamp.SessionId != 0 && !hasCallerStamp)
                     _session.ReleaseSlot(stamp, hasResult);
             }
             if (shouldPause && attempt > 0)
-                await PauseAsync(_pauseMin, cancellationToken).InPlace();
+                await PauseAsync(_retryPauseMin, cancellationToken).InPlace();
         }
     }
 
     // Returns false if the command changed nothing and produced no usable response. It must then be proposed again as a new write.
-    private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool hasCallerStamp, bool mayHaveRun, StoreCallDeadline deadline)
+    private bool IsFinalResult(in StoreResult result, ReadOnlyMemory<byte> payload, bool hasCallerStamp, bool mayHaveRun, StoreCallDeadline deadline)
     {
-        bool isEvicted = result.Status == StoreCommandStatus.SessionForgotten;
-        if (isEvicted && mayHaveRun)
+        bool isSessionEvicted = result.Status == StoreCommandStatus.SessionEvicted;
+        if (isSessionEvicted && mayHaveRun)
         {
             throw UnknownOutcomeError(
                 "The write cannot be retried safely, because the cluster no longer has its session; it may have happened.", null);
         }
-        if (result is { Status: StoreCommandStatus.AppliedUnanswered, Effect: WriteEffect.Unknown }
+        if (result is { Status: StoreCommandStatus.AppliedWithoutResponse, Effect: WriteEffect.Unknown }
             && Decode(payload) is OperationCommand operationCommand && !TransactionWriteAnalyzer.AlwaysWrites(operationCommand.Operation))
         {
             throw ResponseTooLargeError(
                 "The transaction has run, but its response was too large to keep; the transaction may have taken either branch.",
                 WriteOutcome.Unknown);
         }
-        if (hasCallerStamp || !(isEvicted || result is { Status: StoreCommandStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
+        if (hasCallerStamp || !(isSessionEvicted || result is { Status: StoreCommandStatus.AppliedWithoutResponse, Effect: WriteEffect.Unchanged }))
             return true;
-        if (deadline.Remaining <= TimeSpan.Zero)
+        if (deadline.RemainingTime <= TimeSpan.Zero)
             throw NotAppliedError(RaftKvError.Busy, "The cluster was too busy to run the write before the deadline; nothing was changed.");
         return false;
     }
@@ -205,11 +206,12 @@ internal sealed class StoreProposer(
             return;
         StoreCallDeadline deadline = timeout.StartDeadline();
         await node.ReadBarrierAsync(cancellationToken).InPlace();
-        (TimeSpan waited, long applied) = (TimeSpan.Zero, node.Status.Applied.Value);
+        (TimeSpan waitedTime, long appliedIndex) = (TimeSpan.Zero, node.Status.Applied.Value);
         while (format > node.Status.ActiveFormat.Machine)
         {
             // A request timeout may be shorter than the wait. The caller should still learn that the format is the cause.
-            if (_hasFormatWaitExpired || waited > _formatWaitMax || (deadline.Remaining <= _formatPollInterval && waited > timeout.Duration / 2))
+            if (_hasFormatWaitExpired || waitedTime > _formatWaitMax
+                || (deadline.RemainingTime <= _formatPollInterval && waitedTime > timeout.Duration / 2))
             {
                 _hasFormatWaitExpired = true;
                 string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
@@ -222,9 +224,9 @@ internal sealed class StoreProposer(
                 await node.ReadBarrierAsync(cancellationToken).InPlace();
             // Count only time in which the format could have become active: neither a stall of the process, nor the wait for a slow flush.
             RaftNodeStatus status = node.Status;
-            if (status.Applied.Value > applied || status.Applied == status.Raft.Last.Index)
-                waited += _formatPollInterval;
-            applied = status.Applied.Value;
+            if (status.Applied.Value > appliedIndex || status.Applied == status.Raft.Last.Index)
+                waitedTime += _formatPollInterval;
+            appliedIndex = status.Applied.Value;
         }
     }
 
@@ -236,30 +238,30 @@ internal sealed class StoreProposer(
         StoreCommandStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
         StoreCommandStatus.AnswerTooLarge => throw ResponseTooLargeError(
             $"The response would be larger than {ResponseSizeCalculator.BytesMax} bytes; nothing was changed."),
-        StoreCommandStatus.AppliedUnanswered when result.Effect == WriteEffect.Unchanged => throw ResponseTooLargeError(
+        StoreCommandStatus.AppliedWithoutResponse when result.Effect == WriteEffect.Unchanged => throw ResponseTooLargeError(
             "The write has changed nothing. Its response is unavailable, because it was too large to keep.",
             inner: NotAppliedError(RaftKvError.Busy, "Send it again as a new write.")),
-        StoreCommandStatus.AppliedUnanswered => throw ResponseTooLargeError(
+        StoreCommandStatus.AppliedWithoutResponse => throw ResponseTooLargeError(
             "The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
-        StoreCommandStatus.GivenUp => throw new RaftKvException(
+        StoreCommandStatus.AbandonedBySender => throw new RaftKvException(
             "A later write has reused this write's session slot, so the result of this write is no longer available.", WriteOutcome.Unknown),
-        StoreCommandStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
+        StoreCommandStatus.LeaseNotFound => throw LeaseNotFoundError(result.RequestedRevision),
         StoreCommandStatus.LeaseTaken => throw NotAppliedError(
             RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
-        StoreCommandStatus.Alarmed => throw WriteAdmissionController.CreateAlarmError((AlarmKind)result.RequestedRevision),
+        StoreCommandStatus.RejectedByAlarm => throw WriteAdmissionController.CreateAlarmError((AlarmKind)result.RequestedRevision),
         StoreCommandStatus.KeyNotFound => throw NotAppliedError(
             RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
         _ => throw NotAppliedError(RaftKvError.Unspecified, "This version of the store does not support the command."),
     };
 
-    public static RaftKvException LeaseNotFound(long id) =>
+    public static RaftKvException LeaseNotFoundError(long id) =>
         NotAppliedError(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
     // A request close to the size limit has no room for its session stamp, so it is sent without one.
     private ReadOnlyMemory<byte> Encode(StoreCommand command, FieldWriter writer, bool hasCallerStamp, ref SessionStamp stamp, ref int reservedBytes)
     {
         CommandCodec.Measure(command, writer, stamp);
-        if (writer.Length > rules.RequestBytesMax && stamp.Session != 0)
+        if (writer.Length > validator.RequestBytesMax && stamp.SessionId != 0)
         {
             if (!hasCallerStamp)
                 _session.ReleaseSlot(stamp, hasResult: false);
@@ -267,7 +269,7 @@ internal sealed class StoreProposer(
             writer.Reset();
             CommandCodec.Measure(command, writer, stamp);
         }
-        rules.CheckSize(writer.Length);
+        validator.CheckSize(writer.Length);
         // Reject rather than wait for memory. The command must be encoded now, because the caller may reuse its buffers after the call returns.
         reservedBytes = writer.Length < LargeCommandBytesMin ? 0 : (int)writer.Length;
         if (reservedBytes > 0 && Interlocked.Add(ref _largeCommandBytesInFlight, reservedBytes) > inFlightBytesMax)
@@ -281,15 +283,15 @@ internal sealed class StoreProposer(
     private async Task<(StoreResult Result, bool MayHaveRun)> RetryAsync(
         ReadOnlyMemory<byte> payload, SessionStamp stamp, RaftKvException failure, StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
-        bool hasSession = stamp.Session != 0;
+        bool hasSession = stamp.SessionId != 0;
         bool mayHaveRun = failure.Outcome == WriteOutcome.Unknown;
-        for (Backoff backoff = new(_pauseMin, _pauseMax); ;)
+        for (Backoff backoff = new(_retryPauseMin, _retryPauseMax); ;)
         {
-            TimeSpan pause = backoff.Next();
-            if (deadline.Remaining <= pause || !CanRetry(failure, hasSession))
+            TimeSpan pause = backoff.NextDelay();
+            if (deadline.RemainingTime <= pause || !CanRetry(failure, hasSession))
                 throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? UnknownOutcomeError(failure.Message, failure) : failure;
             await PauseAsync(pause, cancellationToken).InPlace();
-            if (deadline.Remaining <= TimeSpan.Zero)
+            if (deadline.RemainingTime <= TimeSpan.Zero)
                 continue;
 
             // Clear CreatesSession. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write
@@ -323,9 +325,9 @@ internal sealed class StoreProposer(
         return command!;
     }
 
-    private static StoreResult DecodeResult(CommandResult applied)
+    private static StoreResult DecodeResult(CommandResult commandResult)
     {
-        Invariant.Check(ResultCodec.TryRead(applied.Payload, out StoreResult result) == OperationStatus.Done);
+        Invariant.Check(ResultCodec.TryRead(commandResult.Payload, out StoreResult result) == OperationStatus.Done);
         return result;
     }
 

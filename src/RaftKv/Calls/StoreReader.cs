@@ -22,10 +22,10 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     private static readonly TimeSpan SweepPollInterval = TimeSpan.FromMilliseconds(10);
 
     // One index per store instance, so that the index is discarded when a state transfer replaces the store.
-    private readonly ConditionalWeakTable<MvccStore, CreateRevisionIndex> _indexes = [];
+    private readonly ConditionalWeakTable<MvccStore, CreateRevisionIndex> _creationIndexes = [];
 
     /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>
-    public CreateRevisionIndex CreationIndex => _indexes.GetOrCreateValue(machine.Store);
+    public CreateRevisionIndex CreationIndex => _creationIndexes.GetOrCreateValue(machine.Store);
 
     public long RecordGeneration => machine.RecordGeneration;
 
@@ -35,7 +35,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     public bool IsWitness => node.Status.IsWitness;
 
     /// <summary>Waits until the store has every acknowledged write, and continues on a thread that is safe for long reads.</summary>
-    public ValueTask BarrierAsync(CancellationToken cancellationToken) =>
+    public ValueTask ReadBarrierAsync(CancellationToken cancellationToken) =>
         ReadThreadAwaitable.SwitchAfterBarrierAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);
 
     /// <summary>Runs a read on a new snapshot. The result must not refer to the snapshot, which is disposed on return.</summary>
@@ -48,10 +48,10 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// <summary>Runs a function while the store is protected from being replaced or closed.</summary>
     public T WithStore<T>(Func<MvccStore, T> use)
     {
-        Enter();
+        EnterRead();
         try
         {
-            Require(node.Status);
+            EnsureReadable(node.Status);
             return use(machine.Store);
         }
         catch (StorageException damage)
@@ -60,7 +60,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
         finally
         {
-            machine.Readers.Leave();
+            machine.ReaderGate.Leave();
         }
     }
 
@@ -79,15 +79,15 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// <summary>Opens an image of the store's current state.</summary>
     public StoreImage OpenImage()
     {
-        Enter();
+        EnterRead();
         try
         {
-            Require(node.Status);
-            return new StoreImage(machine.Readers, machine.Store.BeginRead());
+            EnsureReadable(node.Status);
+            return new StoreImage(machine.ReaderGate, machine.Store.BeginRead());
         }
         catch
         {
-            machine.Readers.Leave();
+            machine.ReaderGate.Leave();
             throw;
         }
     }
@@ -95,11 +95,11 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// <summary>Returns the latest version of a key, or null. Unlike <see cref="Read"/>, it allocates no snapshot or closure.</summary>
     public KeyValue? Get(ReadOnlySpan<byte> key)
     {
-        Enter();
+        EnterRead();
         try
         {
-            Require(node.Status);
-            return machine.Store.TryGet(key, out KeyValueEntry found) ? MvccQueries.ToPair(found) : null;
+            EnsureReadable(node.Status);
+            return machine.Store.TryGet(key, out KeyValueEntry entry) ? MvccQueries.ToPair(entry) : null;
         }
         catch (StorageException damage)
         {
@@ -107,34 +107,34 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
         finally
         {
-            machine.Readers.Leave();
+            machine.ReaderGate.Leave();
         }
     }
 
-    public RangeResult Range(KeyRange keys, RangeOptions options) => Range(MvccQueries.Range(keys, options));
+    public RangeResult Range(KeyRange keys, RangeOptions options) => Range(MvccQueries.CreateRangeQuery(keys, options));
 
     /// <summary>
     /// Reads the first page of a range. The remaining keys are not counted, because each page would then scan the whole rest of the range.
     /// </summary>
     public RangeResult ReadPage(KeyRange keys, long revision, int limit, bool keysOnly) =>
-        Range(MvccQueries.Page(keys, revision, limit, keysOnly, PageBytesMax));
+        Range(MvccQueries.CreatePageQuery(keys, revision, limit, keysOnly, PageBytesMax));
 
     public long Count(KeyRange keys, long revision) => Range(MvccQueries.Count(keys, revision)).Count;
 
     /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
     /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
-    public ValueTask<T> ThrowIfDropped<T>(Operation operation, ValueTask<T> pendingWrite)
-        where T : OperationResult? => operation.ReadsHistory ? ThrowIfDroppedAsync(operation, pendingWrite) : pendingWrite;
+    public ValueTask<T> ThrowIfValueDropped<T>(Operation operation, ValueTask<T> pendingWrite)
+        where T : OperationResult? => operation.ReadsHistory ? ThrowIfValueDroppedAsync(operation, pendingWrite) : pendingWrite;
 
-    private async ValueTask<T> ThrowIfDroppedAsync<T>(Operation operation, ValueTask<T> pendingWrite)
+    private async ValueTask<T> ThrowIfValueDroppedAsync<T>(Operation operation, ValueTask<T> pendingWrite)
         where T : OperationResult?
     {
         T result = await pendingWrite.InPlace();
         try
         {
-            if (result is null || Read(snapshot => DroppedValueDetector.FindError(snapshot, operation, result)) is not { } dropped)
+            if (result is null || Read(snapshot => DroppedValueDetector.FindError(snapshot, operation, result)) is not { } droppedValueError)
                 return result;
-            throw dropped;
+            throw droppedValueError;
         }
         catch (Exception error) when (error is CompactedException or RaftKvException && DroppedValueDetector.HasChangedKeys(result!))
         {
@@ -148,22 +148,23 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     public uint Hash(long revision, long memoryBytesMax) => Read(snapshot =>
     {
         RevisionStatus status = snapshot.TryHash(revision, TransientValueRuleRecords.Read(snapshot), memoryBytesMax, out uint hash);
-        Require(status, revision, snapshot);
+        EnsureReadable(status, revision, snapshot);
         return hash;
     });
 
     private RangeResult Range(RangeQuery query) => Read(snapshot =>
     {
-        Storage.Mvcc.RangeResult found = new SnapshotView(snapshot, query.Target == RangeTarget.CreateRevision ? CreationIndex : null).Range(query);
-        Require(found.Status, query.Revision, snapshot);
-        return MvccQueries.ToResult(found, snapshot.Revision);
+        Storage.Mvcc.RangeResult rangeResult = new SnapshotView(
+            snapshot, query.Target == RangeTarget.CreateRevision ? CreationIndex : null).Range(query);
+        EnsureReadable(rangeResult.Status, query.Revision, snapshot);
+        return MvccQueries.ToResult(rangeResult, snapshot.Revision);
     });
 
-    private void Enter()
+    private void EnterRead()
     {
         try
         {
-            machine.Readers.Enter();
+            machine.ReaderGate.Enter();
         }
         catch (ObjectDisposedException closed)
         {
@@ -176,7 +177,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         new($"The store could not be read: {damage.Message}", WriteOutcome.NotApplied, node.Leader, damage) { Error = RaftKvError.Storage };
 
     // Throws unless the member can serve reads. During a rebuild, its local data may be wrong.
-    private void Require(RaftNodeStatus status)
+    private void EnsureReadable(RaftNodeStatus status)
     {
         if (status.StopReason is { } reason)
             throw new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
@@ -192,11 +193,11 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     }
 
     /// <summary>Throws unless a revision can be read.</summary>
-    public static void Require(RevisionStatus status, long requested, MvccReadTransaction snapshot)
+    public static void EnsureReadable(RevisionStatus status, long requestedRevision, MvccReadTransaction snapshot)
     {
         if (status == RevisionStatus.Compacted)
-            throw new CompactedException(requested, snapshot.CompactedRevision);
+            throw new CompactedException(requestedRevision, snapshot.CompactedRevision);
         if (status == RevisionStatus.Future)
-            throw new FutureRevisionException(requested, snapshot.Revision);
+            throw new FutureRevisionException(requestedRevision, snapshot.Revision);
     }
 }

@@ -11,16 +11,16 @@ internal sealed class StoreSnapshotCopy : IDisposable
 
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
-    private readonly StoreExporter _export;
+    private readonly StoreExporter _exporter;
     private readonly BackupKey? _key;
 
     private StoreSnapshotCopy(StoreReader reader, MvccStore store, bool isDump, BackupKey? key) =>
-        (_reader, _store, _export, _key) = (reader, store, new StoreExporter(store.BeginBackup(), isDump), key);
+        (_reader, _store, _exporter, _key) = (reader, store, new StoreExporter(store.BeginBackup(), isDump), key);
 
-    public long Revision => _export.Backup.Revision;
+    public long Revision => _exporter.Backup.Revision;
 
     /// <summary>The size of the copy if it is the store's file. For a compressed copy, it is only an estimate.</summary>
-    public long FileBytes => _key is null ? _export.Backup.Length : EncryptedBackupFormat.FileBytes(_export.Backup.Length);
+    public long FileBytes => _key is null ? _exporter.Backup.Length : EncryptedBackupFormat.FileBytes(_exporter.Backup.Length);
 
     /// <summary>Takes a checkpoint, and opens it for copying.</summary>
     public static StoreSnapshotCopy Begin(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) => reader.WithStore(
@@ -46,7 +46,7 @@ internal sealed class StoreSnapshotCopy : IDisposable
         return length;
     }
 
-    public void Dispose() => _export.Dispose();
+    public void Dispose() => _exporter.Dispose();
 
     private IEnumerable<ReadOnlyMemory<byte>> ReadUnencryptedPieces(int pieceBytes)
     {
@@ -66,6 +66,6 @@ internal sealed class StoreSnapshotCopy : IDisposable
                 Error = RaftKvError.Busy,
             };
         }
-        return _export.Read(offset, piece.Span);
+        return _exporter.Read(offset, piece.Span);
     });
 }

@@ -10,7 +10,8 @@ namespace RaftKv.Calls;
 /// Rejects writes that would grow the store while it is full or an alarm is active, before they use a log entry. If this member lags and misses an
 /// alarm, the state machine rejects the write when it is applied.
 /// </summary>
-internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor space, Func<bool> mayDropHistory)
+internal sealed class WriteAdmissionController(
+    IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor spaceMonitor, Func<bool> mayDropHistory)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
@@ -21,7 +22,7 @@ internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMach
     private readonly OptionalTimestamp _pendingCompactionSeenAt = new();
 
     /// <summary>Whether the quota or an alarm rejects puts.</summary>
-    public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || space.IsFull);
+    public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || spaceMonitor.IsFull);
 
     /// <inheritdoc cref="KeyValueStoreStatus.WriteRefusal"/>
     public string? RefusalReason => RefusesPuts ? CreateAlarmError(machine.Alarms is [var alarm, ..] ? alarm.Kind : AlarmKind.NoSpace).Message
@@ -37,12 +38,12 @@ internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMach
     {
         if (!machine.IsOpen)
             return true;
-        if (SpaceReserveScope.Current is not SpaceReserveUse.None and var use && (command is OperationCommand || command.GrowsStore)
+        if (SpaceReserveScope.CurrentUse is not SpaceReserveUse.None and var reserveUse && (command is OperationCommand || command.GrowsStore)
             && node.Status.ActiveFormat.Machine >= MachineFormat.Eighth)
         {
-            command.ReserveUse = use;
+            command.ReserveUse = reserveUse;
         }
-        if (command.GrowsStore && ShouldWaitForSpace(command, machine.Signal.Revision, waited: TimeSpan.Zero))
+        if (command.GrowsStore && ShouldWaitForSpace(command, machine.Signal.Revision, waitedTime: TimeSpan.Zero))
             return false;
         ThrowIfRejected(command);
         return true;
@@ -52,8 +53,9 @@ internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMach
     /// <exception cref="RaftKvException">There is still no room. The command was not proposed.</exception>
     public async ValueTask WaitForSpaceAsync(StoreCommand command, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        (long start, long revision) = (node.Time.GetTimestamp(), machine.Signal.Revision);
-        while (node.Time.GetElapsedTime(start) is var waited && waited + PollInterval < timeout && ShouldWaitForSpace(command, revision, waited))
+        (long startTimestamp, long revision) = (node.Time.GetTimestamp(), machine.Signal.Revision);
+        while (node.Time.GetElapsedTime(startTimestamp) is var waitedTime && waitedTime + PollInterval < timeout
+            && ShouldWaitForSpace(command, revision, waitedTime))
             await Task.WhenAny(Task.Delay(PollInterval, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
         ThrowIfRejected(command);
     }
@@ -78,18 +80,18 @@ internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMach
     private AlarmKind? FindBlockingAlarm(StoreCommand command)
     {
         bool isFull = command.ReserveUse == SpaceReserveUse.None
-            ? space.IsFull
-            : command.ReserveUse == SpaceReserveUse.CleanupStep && !space.HasReserveLeft();
+            ? spaceMonitor.IsFull
+            : command.ReserveUse == SpaceReserveUse.CleanupStep && !spaceMonitor.HasReserveLeft();
         return StoredAlarmTable.FindBlockingAlarm(command, machine.Alarms) ?? (isFull && command.GrowsStore ? AlarmKind.NoSpace : null);
     }
 
     // Whether the command lacks room now, but may get it from a checkpoint, or because the leader drops the history up to a revision.
-    private bool ShouldWaitForSpace(StoreCommand command, long revision, TimeSpan waited)
+    private bool ShouldWaitForSpace(StoreCommand command, long revision, TimeSpan waitedTime)
     {
-        if (waited < DiskReclaimDelay && space.NeedsCheckpointForSpace(command.ReserveUse))
+        if (waitedTime < DiskReclaimDelay && spaceMonitor.NeedsCheckpointForSpace(command.ReserveUse))
             return node.Status.StopReason is null;
-        bool lacksDisk = command.ReserveUse == SpaceReserveUse.None && space.IsLeaderDiskLow;
-        if ((!lacksDisk && FindBlockingAlarm(command) is null) || node.Status.StopReason is not null
+        bool isLowOnDiskSpace = command.ReserveUse == SpaceReserveUse.None && spaceMonitor.IsLeaderDiskLow;
+        if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || node.Status.StopReason is not null
             || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {
             return false;
@@ -100,6 +102,6 @@ internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMach
             return true;
         }
         // If the store has room, the leader is about to clear the alarm.
-        return lacksDisk ? _pendingCompactionSeenAt.Elapsed(node.Time) < DiskReclaimDelay : space.IsWellBelowQuota;
+        return isLowOnDiskSpace ? _pendingCompactionSeenAt.Elapsed(node.Time) < DiskReclaimDelay : spaceMonitor.IsWellBelowQuota;
     }
 }

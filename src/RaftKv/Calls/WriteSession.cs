@@ -13,7 +13,7 @@ internal sealed class WriteSession(Func<long> newRandomId)
     private readonly Lock _lock = new();
 
     // The last sequence number of each slot. The most recently freed slot is reused first, so that few writers need few slots.
-    private readonly List<long> _sequences = [];
+    private readonly List<long> _sequenceBySlot = [];
     private readonly Stack<int> _freeSlots = new();
     private long _id = newRandomId() | 1;
     private State _state;
@@ -32,15 +32,15 @@ internal sealed class WriteSession(Func<long> newRandomId)
         {
             if (!_freeSlots.TryPop(out int slot))
             {
-                if (_sequences.Count == SessionStamp.SlotsMax)
+                if (_sequenceBySlot.Count == SessionStamp.SlotsMax)
                     return null;
-                slot = _sequences.Count;
-                _sequences.Add(0);
+                slot = _sequenceBySlot.Count;
+                _sequenceBySlot.Add(0);
             }
             bool createsSession = _state == State.Unused;
             if (createsSession)
                 _state = State.Creating;
-            return new SessionStamp(_id, slot, ++_sequences[slot], createsSession);
+            return new SessionStamp(_id, slot, ++_sequenceBySlot[slot], createsSession);
         }
     }
 
@@ -52,18 +52,18 @@ internal sealed class WriteSession(Func<long> newRandomId)
         lock (_lock)
         {
             _freeSlots.Push(stamp.Slot);
-            if (stamp.CreatesSession && stamp.Session == _id)
+            if (stamp.CreatesSession && stamp.SessionId == _id)
                 (_id, _state) = hasResult ? (_id, State.Created) : (newRandomId() | 1, State.Unused);
         }
     }
 
     /// <summary>Starts a new session after the state machine reported the given one as unknown. Does nothing if it was already replaced.</summary>
     /// <returns>False if the session is unknown only because the write that creates it is still in flight.</returns>
-    public bool Renew(long unknownSession)
+    public bool Renew(long unknownSessionId)
     {
         lock (_lock)
         {
-            if (_id != unknownSession)
+            if (_id != unknownSessionId)
                 return true;
             if (_state == State.Creating)
                 return false;

@@ -27,10 +27,10 @@ internal readonly struct BackupEntry
 
     public int SubRevision { get; private init; }
 
-    public long Lease { get; private init; }
+    public long LeaseId { get; private init; }
 
     /// <summary>A lease's time to live, in milliseconds.</summary>
-    public long TimeToLive { get; private init; }
+    public long TimeToLiveMillis { get; private init; }
 
     /// <summary>A lease's remaining time, in milliseconds.</summary>
     public long RemainingMillis { get; private init; }
@@ -42,7 +42,7 @@ internal readonly struct BackupEntry
     public StoredVersion ToVersion() => new()
     {
         Key = Key.Span, Value = Value.Span, Revision = Revision, Order = SubRevision, CreateRevision = CreateRevision, Version = Version,
-        Lease = Lease,
+        Lease = LeaseId,
     };
 
     /// <summary>Reads the first entry and advances the source. Returns false if the source has no complete entry.</summary>
@@ -68,7 +68,7 @@ internal readonly struct BackupEntry
     private bool IsValid => Kind switch
     {
         BackupEntryKind.Version => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
-        BackupEntryKind.Lease => Lease != 0 && RemainingMillis > 0,
+        BackupEntryKind.Lease => LeaseId != 0 && RemainingMillis > 0,
         BackupEntryKind.Record => Key.Length is > 0 and <= RecordNameBytesMax,
         _ => Kind is BackupEntryKind.LeaseTableStart or BackupEntryKind.RecordTableStart or BackupEntryKind.End,
     };
@@ -82,20 +82,20 @@ internal readonly struct BackupEntry
             SubRevision = (int)reader.ReadVarint(int.MaxValue - 1),
             CreateRevision = reader.ReadVarint(long.MaxValue),
             Version = reader.ReadVarint(long.MaxValue),
-            Lease = reader.ReadLeaseId(),
+            LeaseId = reader.ReadLeaseId(),
             Key = reader.ReadBytes(),
             Value = reader.ReadBytes(),
         },
         BackupEntryKind.Lease => ReadLease(ref reader),
         BackupEntryKind.Record => new() { Kind = BackupEntryKind.Record, Key = reader.ReadBytes(), Value = reader.ReadBytes() },
         BackupEntryKind.End => new() { Kind = BackupEntryKind.End, Revision = reader.ReadVarint(long.MaxValue - 1) },
-        var other => new() { Kind = other },
+        var otherKind => new() { Kind = otherKind },
     };
 
     private static BackupEntry ReadLease(ref FieldReader reader)
     {
-        (long id, long timeToLive) = (reader.ReadInt64(), reader.ReadVarint(long.MaxValue));
-        long remaining = reader.Remaining > 0 ? reader.ReadVarint(timeToLive) : timeToLive;
-        return new() { Kind = BackupEntryKind.Lease, Lease = id, TimeToLive = timeToLive, RemainingMillis = remaining };
+        (long id, long timeToLiveMillis) = (reader.ReadInt64(), reader.ReadVarint(long.MaxValue));
+        long remainingMillis = reader.RemainingBytes > 0 ? reader.ReadVarint(timeToLiveMillis) : timeToLiveMillis;
+        return new() { Kind = BackupEntryKind.Lease, LeaseId = id, TimeToLiveMillis = timeToLiveMillis, RemainingMillis = remainingMillis };
     }
 }

@@ -8,69 +8,69 @@ namespace RaftKv.Commands;
 internal sealed class BackupEntryWriter
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();
-    private readonly FieldWriter _fields = new();
+    private readonly FieldWriter _fieldWriter = new();
 
     /// <summary>The bytes written since <see cref="Clear"/>.</summary>
-    public ReadOnlyMemory<byte> Written => _bytes.WrittenMemory;
+    public ReadOnlyMemory<byte> WrittenMemory => _bytes.WrittenMemory;
 
     public void Clear() => _bytes.ResetWrittenCount();
 
     public void WriteVersion(in StoredVersion version)
     {
         WriteFields(version);
-        _fields.BeginWritePass();
+        _fieldWriter.BeginWritePass();
         WriteFields(version);
-        Add();
+        AppendEntry();
     }
 
     /// <summary>Writes an entry that has only a kind.</summary>
-    public void WriteMarker(BackupEntryKind kind) => Add(kind, static _ => { });
+    public void WriteMarker(BackupEntryKind kind) => AppendEntry(kind, static _ => { });
 
     /// <summary>Writes a lease. Only builds with machine format 6 can read a remaining time that is less than the time to live.</summary>
-    public void WriteLease(long id, long timeToLive, long? remaining = null) => Add(BackupEntryKind.Lease, fields =>
+    public void WriteLease(long id, long timeToLiveMillis, long? remainingMillis = null) => AppendEntry(BackupEntryKind.Lease, fields =>
     {
         fields.WriteInt64(id);
-        fields.WriteVarint(timeToLive);
-        if (remaining < timeToLive)
-            fields.WriteVarint(remaining.Value);
+        fields.WriteVarint(timeToLiveMillis);
+        if (remainingMillis < timeToLiveMillis)
+            fields.WriteVarint(remainingMillis.Value);
     });
 
-    public void WriteRecord(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => Add(BackupEntryKind.Record, fields =>
+    public void WriteRecord(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => AppendEntry(BackupEntryKind.Record, fields =>
     {
         fields.WriteBytes(name.Span);
         fields.WriteBytes(value.Span);
     });
 
-    public void WriteEnd(long revision) => Add(BackupEntryKind.End, fields => fields.WriteVarint(revision));
+    public void WriteEnd(long revision) => AppendEntry(BackupEntryKind.End, fields => fields.WriteVarint(revision));
 
     private void WriteFields(in StoredVersion version)
     {
-        _fields.WriteByte((byte)BackupEntryKind.Version);
-        _fields.WriteVarint(version.Revision);
-        _fields.WriteVarint(version.Order);
-        _fields.WriteVarint(version.CreateRevision);
-        _fields.WriteVarint(version.Version);
-        _fields.WriteLeaseId(version.Lease);
-        _fields.WriteBytes(version.Key);
-        _fields.WriteBytes(version.Value);
+        _fieldWriter.WriteByte((byte)BackupEntryKind.Version);
+        _fieldWriter.WriteVarint(version.Revision);
+        _fieldWriter.WriteVarint(version.Order);
+        _fieldWriter.WriteVarint(version.CreateRevision);
+        _fieldWriter.WriteVarint(version.Version);
+        _fieldWriter.WriteLeaseId(version.Lease);
+        _fieldWriter.WriteBytes(version.Key);
+        _fieldWriter.WriteBytes(version.Value);
     }
 
-    private void Add(BackupEntryKind kind, Action<FieldWriter> write)
+    private void AppendEntry(BackupEntryKind kind, Action<FieldWriter> writeFields)
     {
-        _fields.WriteByte((byte)kind);
-        write(_fields);
-        _fields.BeginWritePass();
-        _fields.WriteByte((byte)kind);
-        write(_fields);
-        Add();
+        _fieldWriter.WriteByte((byte)kind);
+        writeFields(_fieldWriter);
+        _fieldWriter.BeginWritePass();
+        _fieldWriter.WriteByte((byte)kind);
+        writeFields(_fieldWriter);
+        AppendEntry();
     }
 
-    private void Add()
+    private void AppendEntry()
     {
-        ReadOnlySpan<byte> entry = _fields.Detach().Span;
+        ReadOnlySpan<byte> entry = _fieldWriter.Detach().Span;
         BinaryPrimitives.WriteInt32LittleEndian(_bytes.GetSpan(BackupEntry.LengthPrefixBytes), entry.Length);
         _bytes.Advance(BackupEntry.LengthPrefixBytes);
         _bytes.Write(entry);
-        _fields.Reset();
+        _fieldWriter.Reset();
     }
 }

@@ -15,7 +15,7 @@ internal sealed class ClockReading(ClusterTime time, IReadOnlyList<(NodeId Membe
     {
         ClusterTime time = ClusterTime.Read(ref reader);
         List<(NodeId, long)> wallClocks = [];
-        for (int remaining = reader.ReadCount(CommandCodec.ListLengthMax); remaining > 0 && !reader.Failed; remaining--)
+        for (int remainingCount = reader.ReadCount(CommandCodec.ListLengthMax); remainingCount > 0 && !reader.HasFailed; remainingCount--)
             wallClocks.Add((new NodeId(reader.ReadVarint(long.MaxValue)), reader.ReadVarint(ClusterTime.MillisMax)));
         return new ClockReading(time, wallClocks);
     }

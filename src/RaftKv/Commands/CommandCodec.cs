@@ -43,10 +43,10 @@ internal static class CommandCodec
     private const byte SessionTag = 12;
     private const byte ChangeAlarmTag = 13;
     private const byte WriteBlobsTag = 14;
-    private const byte LoadTag = 15;
+    private const byte LoadBackupTag = 15;
     private const byte LeaseTimesWithClockTag = 16;
     private const byte EraseTag = 17;
-    private const byte ReserveTag = 18;
+    private const byte SpaceReserveTag = 18;
 
     private const byte KeepsValueFlag = 2;
     private const byte KeepsLeaseFlag = 4;
@@ -59,7 +59,7 @@ internal static class CommandCodec
     {
         <= CompactTag => MachineFormat.First,
         <= WriteBlobsTag => MachineFormat.Second,
-        LoadTag => MachineFormat.Fourth,
+        LoadBackupTag => MachineFormat.Fourth,
         LeaseTimesWithClockTag => MachineFormat.Sixth,
         EraseTag => MachineFormat.Seventh,
         _ => MachineFormat.Eighth,
@@ -101,10 +101,10 @@ internal static class CommandCodec
         FieldReader reader = new(source);
         command = null;
         byte tag = ReadHeader(ref reader, format, out stamp);
-        StoreCommand? decoded = tag == ReserveTag ? ReadWithReserve(ref reader) : ReadCommand(ref reader, tag);
-        if (decoded is null || !reader.IsFullyRead)
+        StoreCommand? decodedCommand = tag == SpaceReserveTag ? ReadSpaceReserveCommand(ref reader) : ReadCommand(ref reader, tag);
+        if (decodedCommand is null || !reader.IsFullyRead)
             return OperationStatus.InvalidData;
-        command = decoded;
+        command = decodedCommand;
         return OperationStatus.Done;
     }
 
@@ -144,7 +144,7 @@ internal static class CommandCodec
         return ReadTag(ref reader);
     }
 
-    private static StoreCommand? ReadWithReserve(ref FieldReader reader)
+    private static StoreCommand? ReadSpaceReserveCommand(ref FieldReader reader)
     {
         SpaceReserveUse use = (SpaceReserveUse)reader.ReadByte();
         StoreCommand? command = ReadCommand(ref reader, ReadTag(ref reader));
@@ -166,7 +166,7 @@ internal static class CommandCodec
         ChangeAlarmTag => ReadAlarm(ref reader),
         EraseTag => ReadErasure(ref reader),
         WriteBlobsTag => ReadBlobs(ref reader),
-        LoadTag => new LoadBackupCommand(reader.ReadBytes(), reader.ReadVarint(long.MaxValue), reader.ReadBytes()),
+        LoadBackupTag => new LoadBackupCommand(reader.ReadBytes(), reader.ReadVarint(long.MaxValue), reader.ReadBytes()),
         PutTag or ExtendedPutTag or DeleteTag or TransactionTag when ReadOperation(ref reader, tag, 0) is { } operation =>
             new OperationCommand(operation),
         _ => null,
@@ -188,16 +188,16 @@ internal static class CommandCodec
     private static void WriteHeader(FieldWriter writer, StoreCommand command, in SessionStamp stamp)
     {
         writer.WriteByte(MachineFormat.First);
-        if (stamp.Session != 0)
+        if (stamp.SessionId != 0)
         {
             WriteTag(writer, SessionTag);
-            writer.WriteInt64(stamp.Session);
+            writer.WriteInt64(stamp.SessionId);
             writer.WriteVarint((stamp.Slot * 2) + (stamp.CreatesSession ? 1 : 0));
             writer.WriteVarint(stamp.Sequence);
         }
         if (command.ReserveUse != SpaceReserveUse.None)
         {
-            WriteTag(writer, ReserveTag);
+            WriteTag(writer, SpaceReserveTag);
             writer.WriteByte((byte)command.ReserveUse);
         }
     }
@@ -219,12 +219,12 @@ internal static class CommandCodec
                 break;
             case GrantLeaseCommand grant:
                 WriteTag(writer, GrantLeaseTag);
-                writer.WriteInt64(grant.Lease);
-                writer.WriteVarint(grant.TimeToLive);
+                writer.WriteInt64(grant.LeaseId);
+                writer.WriteVarint(grant.TimeToLiveMillis);
                 break;
             case RevokeLeaseCommand revoke:
                 WriteTag(writer, RevokeLeaseTag);
-                writer.WriteInt64(revoke.Lease);
+                writer.WriteInt64(revoke.LeaseId);
                 break;
             case ChangeRecordsCommand change:
                 WriteTag(writer, ChangeRecordsTag);
@@ -247,7 +247,7 @@ internal static class CommandCodec
                 WriteBlobs(writer, blobs.Blobs);
                 break;
             case LoadBackupCommand load:
-                WriteTag(writer, LoadTag);
+                WriteTag(writer, LoadBackupTag);
                 writer.WriteBytes(load.Source.Span);
                 writer.WriteVarint(load.Offset);
                 writer.WriteBytes(load.Piece.Span);
@@ -272,11 +272,11 @@ internal static class CommandCodec
     {
         int count = reader.ReadCount(ListLengthMax);
         List<BlobChange> blobs = new(Math.Min(count, InitialCapacityMax));
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
             if (name.Length > BlobNames.BytesMax)
-                reader.Fail();
+                reader.MarkFailed();
             bool isDeletion = reader.ReadFlag();
             blobs.Add(new BlobChange(name, reader.ReadBytes(), isDeletion));
         }
@@ -288,7 +288,7 @@ internal static class CommandCodec
         WriteTag(writer, EraseTag);
         writer.WriteByte((byte)erase.Step);
         writer.WriteVarint(erase.Revision);
-        writer.WriteVarint(erase.Member);
+        writer.WriteVarint(erase.MemberId);
         writer.WriteBytes(erase.Text.Span);
     }
 
@@ -296,7 +296,7 @@ internal static class CommandCodec
     {
         ErasureStep step = (ErasureStep)reader.ReadByte();
         if (step is < ErasureStep.Request or > ErasureStep.Done)
-            reader.Fail();
+            reader.MarkFailed();
         return new EraseCommand(step, reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), reader.ReadBytes());
     }
 
@@ -313,7 +313,7 @@ internal static class CommandCodec
     {
         AlarmKind kind = (AlarmKind)reader.ReadByte();
         if (kind is < AlarmKind.NoSpace or > AlarmKind.Corrupt)
-            reader.Fail();
+            reader.MarkFailed();
         StoreAlarm alarm = new() { Kind = kind, Member = new NodeId(reader.ReadVarint(long.MaxValue)), EndsByItself = reader.ReadFlag() };
         return new ChangeAlarmCommand(alarm, reader.ReadFlag());
     }
@@ -333,9 +333,9 @@ internal static class CommandCodec
             case RangeOperation range:
                 WriteRangeOperation(writer, range);
                 break;
-            case TransactionOperation nested:
+            case TransactionOperation nestedTransaction:
                 WriteTag(writer, TransactionTag);
-                WriteTransaction(writer, nested.Transaction);
+                WriteTransaction(writer, nestedTransaction.Transaction);
                 break;
             default:
                 throw new UnreachableException();
@@ -366,19 +366,19 @@ internal static class CommandCodec
             case TransactionTag when depth < DepthMax:
                 return new TransactionOperation(ReadTransaction(ref reader, depth + 1));
             default:
-                reader.Fail();
+                reader.MarkFailed();
                 return null;
         }
     }
 
     private static SessionStamp ReadStamp(ref FieldReader reader)
     {
-        long session = reader.ReadInt64();
+        long sessionId = reader.ReadInt64();
         int slotAndFlag = (int)reader.ReadVarint((2 * SessionStamp.SlotsMax) - 1);
         long sequence = reader.ReadVarint(long.MaxValue);
-        if (session == 0 || sequence == 0)
-            reader.Fail();
-        return new SessionStamp(session, slotAndFlag / 2, sequence, slotAndFlag % 2 == 1);
+        if (sessionId == 0 || sequence == 0)
+            reader.MarkFailed();
+        return new SessionStamp(sessionId, slotAndFlag / 2, sequence, slotAndFlag % 2 == 1);
     }
 
     private static void WritePut(FieldWriter writer, PutOperation put)
@@ -402,7 +402,7 @@ internal static class CommandCodec
     {
         byte flags = reader.ReadByte();
         if (flags > (1 | KeepsValueFlag | KeepsLeaseFlag))
-            reader.Fail();
+            reader.MarkFailed();
         PutOptions options = new()
         {
             ReturnPrevious = (flags & 1) != 0,
@@ -449,7 +449,7 @@ internal static class CommandCodec
             CreateRevisionMax = reader.ReadVarint(long.MaxValue),
         };
         if (flags > (1 | CountOnlyFlag | DescendingFlag) || options.SortBy > SortBy.Value)
-            reader.Fail();
+            reader.MarkFailed();
         return new RangeOperation(range, options);
     }
 
@@ -459,7 +459,7 @@ internal static class CommandCodec
         writer.WriteVarint(changes.Count);
         foreach (RecordChange change in changes)
         {
-            writer.WriteBytes(KeyRange.Bytes(change.Name));
+            writer.WriteBytes(KeyRange.ToUtf8(change.Name));
             writer.WriteVarint(change.Version + 1 ?? 0);
             writer.WriteFlag(change.IsDeletion);
             writer.WriteBytes(change.Value.Span);
@@ -470,11 +470,11 @@ internal static class CommandCodec
     {
         int count = reader.ReadCount(ListLengthMax);
         List<RecordChange> changes = new(Math.Min(count, InitialCapacityMax));
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
             if (name.Length > StoreRecords.NameBytesMax || !Utf8.IsValid(name.Span))
-                reader.Fail();
+                reader.MarkFailed();
             long version = reader.ReadVarint(long.MaxValue);
             changes.Add(new RecordChange
             {
@@ -487,24 +487,24 @@ internal static class CommandCodec
         return changes;
     }
 
-    public static void WriteLeaseTimes(FieldWriter writer, IReadOnlyList<LeaseRemainingTime> readings)
+    public static void WriteLeaseTimes(FieldWriter writer, IReadOnlyList<LeaseRemainingTime> leaseTimes)
     {
-        writer.WriteVarint(readings.Count);
-        foreach (LeaseRemainingTime reading in readings)
+        writer.WriteVarint(leaseTimes.Count);
+        foreach (LeaseRemainingTime leaseTime in leaseTimes)
         {
-            writer.WriteInt64(reading.Id);
-            writer.WriteVarint(reading.GrantIndex);
-            writer.WriteVarint(reading.RemainingMillis);
+            writer.WriteInt64(leaseTime.LeaseId);
+            writer.WriteVarint(leaseTime.GrantIndex);
+            writer.WriteVarint(leaseTime.RemainingMillis);
         }
     }
 
-    public static List<LeaseRemainingTime> ReadLeaseTimes(ref FieldReader reader, long remainingMax = long.MaxValue)
+    public static List<LeaseRemainingTime> ReadLeaseTimes(ref FieldReader reader, long remainingMillisMax = long.MaxValue)
     {
         int count = reader.ReadCount(ListLengthMax);
-        List<LeaseRemainingTime> readings = new(Math.Min(count, InitialCapacityMax));
-        for (int i = 0; i < count && !reader.Failed; i++)
-            readings.Add(new LeaseRemainingTime(reader.ReadInt64(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(remainingMax)));
-        return readings;
+        List<LeaseRemainingTime> leaseTimes = new(Math.Min(count, InitialCapacityMax));
+        for (int i = 0; i < count && !reader.HasFailed; i++)
+            leaseTimes.Add(new LeaseRemainingTime(reader.ReadInt64(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(remainingMillisMax)));
+        return leaseTimes;
     }
 
     private static void WriteTransaction(FieldWriter writer, Transaction transaction)
@@ -527,11 +527,11 @@ internal static class CommandCodec
     {
         int count = reader.ReadCount(ListLengthMax);
         List<Compare> compares = new(Math.Min(count, InitialCapacityMax));
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
             compares.Add(ReadCompare(ref reader));
-        IReadOnlyList<Operation> success = ReadBranch(ref reader, depth);
+        IReadOnlyList<Operation> successBranch = ReadBranch(ref reader, depth);
         IReadOnlyList<Operation> failure = ReadBranch(ref reader, depth);
-        return reader.Failed ? Transaction.When() : new Transaction(compares, success, failure);
+        return reader.HasFailed ? Transaction.When() : new Transaction(compares, successBranch, failure);
     }
 
     private static IReadOnlyList<Operation> ReadBranch(ref FieldReader reader, int depth)
@@ -540,7 +540,7 @@ internal static class CommandCodec
         if (count == 0)
             return Array.Empty<Operation>();
         List<Operation> operations = new(Math.Min(count, InitialCapacityMax));
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             if (ReadOperation(ref reader, ReadTag(ref reader), depth) is { } operation)
                 operations.Add(operation);
@@ -567,7 +567,7 @@ internal static class CommandCodec
         CompareRelation relation = (CompareRelation)reader.ReadByte();
         CompareTarget targetMax = reader.Format < MachineFormat.Second ? CompareTarget.Value : CompareTarget.Lease;
         if (target < CompareTarget.Version || target > targetMax || relation is < CompareRelation.Equal or > CompareRelation.Less)
-            reader.Fail();
+            reader.MarkFailed();
         KeyRange range = ReadRange(ref reader);
         return target == CompareTarget.Value
             ? new Compare(range, target, relation, 0, reader.ReadBytes())
@@ -584,9 +584,9 @@ internal static class CommandCodec
 
     private static KeyRange ReadRange(ref FieldReader reader)
     {
-        byte shape = reader.ReadByte();
+        byte rangeKind = reader.ReadByte();
         ReadOnlyMemory<byte> start = ReadKey(ref reader);
-        switch (shape)
+        switch (rangeKind)
         {
             case 0:
                 return KeyRange.SingleWithoutCopy(start);
@@ -595,7 +595,7 @@ internal static class CommandCodec
             case 2:
                 return KeyRange.Between(start, reader.ReadBytes());
             default:
-                reader.Fail();
+                reader.MarkFailed();
                 return KeyRange.All;
         }
     }
@@ -604,7 +604,7 @@ internal static class CommandCodec
     {
         ReadOnlyMemory<byte> key = reader.ReadBytes();
         if (key.IsEmpty)
-            reader.Fail();
+            reader.MarkFailed();
         return key;
     }
 }

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace RaftKv.Commands;
 
 /// <summary>
-/// Reads fields from untrusted bytes, and never throws. A missing or invalid field sets <see cref="Failed"/> permanently, and all later reads return
-/// empty values.
+/// Reads fields from untrusted bytes, and never throws. A missing or invalid field sets <see cref="HasFailed"/> permanently, and all later reads
+/// return empty values.
 /// </summary>
 /// <remarks>Byte fields are slices of the source, so the caller must not change the source while they are in use.</remarks>
 internal struct FieldReader(ReadOnlyMemory<byte> source)
@@ -12,23 +12,23 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
     private readonly ReadOnlyMemory<byte> _source = source;
     private int _position;
 
-    public bool Failed { get; private set; }
+    public bool HasFailed { get; private set; }
 
     /// <summary>The source's format. The decoder sets it for its own use.</summary>
     public int Format { get; set; }
 
-    public readonly int Remaining => Failed ? 0 : _source.Length - _position;
+    public readonly int RemainingBytes => HasFailed ? 0 : _source.Length - _position;
 
     /// <summary>Whether all bytes were read without an error.</summary>
-    public readonly bool IsFullyRead => !Failed && _position == _source.Length;
+    public readonly bool IsFullyRead => !HasFailed && _position == _source.Length;
 
-    public void Fail() => Failed = true;
+    public void MarkFailed() => HasFailed = true;
 
     public byte ReadByte()
     {
-        if (Remaining < 1)
+        if (RemainingBytes < 1)
         {
-            Fail();
+            MarkFailed();
             return 0;
         }
         return _source.Span[_position++];
@@ -38,34 +38,34 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
     {
         byte value = ReadByte();
         if (value > 1)
-            Fail();
+            MarkFailed();
         return value == 1;
     }
 
     /// <summary>Reads a number from 0 to <paramref name="max"/>.</summary>
     public long ReadVarint(long max)
     {
-        ReadOnlySpan<byte> rest = _source.Span[_position..];
+        ReadOnlySpan<byte> unreadBytes = _source.Span[_position..];
         ulong value = 0;
-        for (int i = 0; i < Math.Min(9, Remaining); i++)
+        for (int i = 0; i < Math.Min(9, RemainingBytes); i++)
         {
-            value |= (ulong)(rest[i] & 0x7F) << (7 * i);
-            if (rest[i] >= 0x80)
+            value |= (ulong)(unreadBytes[i] & 0x7F) << (7 * i);
+            if (unreadBytes[i] >= 0x80)
                 continue;
             _position += i + 1;
             if (value > (ulong)max)
                 break;
             return (long)value;
         }
-        Fail();
+        MarkFailed();
         return 0;
     }
 
     public long ReadInt64()
     {
-        if (Remaining < 8)
+        if (RemainingBytes < 8)
         {
-            Fail();
+            MarkFailed();
             return 0;
         }
         long value = BinaryPrimitives.ReadInt64LittleEndian(_source.Span[_position..]);
@@ -77,10 +77,10 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
 
     public ReadOnlyMemory<byte> ReadBytes()
     {
-        int length = (int)ReadVarint(Remaining);
-        if (length > Remaining)
-            Fail();
-        if (Failed)
+        int length = (int)ReadVarint(RemainingBytes);
+        if (length > RemainingBytes)
+            MarkFailed();
+        if (HasFailed)
             return default;
         ReadOnlyMemory<byte> value = _source.Slice(_position, length);
         _position += length;
@@ -88,5 +88,5 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
     }
 
     /// <summary>Reads a count of items. Each item takes at least one byte, so a count above the remaining bytes is invalid.</summary>
-    public int ReadCount(int max) => (int)ReadVarint(Math.Min(max, Remaining));
+    public int ReadCount(int max) => (int)ReadVarint(Math.Min(max, RemainingBytes));
 }

@@ -16,8 +16,8 @@ internal sealed class FieldWriter
     private long _measuredLength;
 
     // The offset of this writer's bytes in the array.
-    private int _start;
-    private bool _isShared;
+    private int _startOffset;
+    private bool _isBufferShared;
 
     /// <summary>Runs both passes, and returns the bytes.</summary>
     public static ReadOnlyMemory<byte> Write(Action<FieldWriter> writeFields)
@@ -37,28 +37,28 @@ internal sealed class FieldWriter
     public void BeginWritePass()
     {
         _buffer = _spareBuffer.Length >= Length ? _spareBuffer : GC.AllocateUninitializedArray<byte>(checked((int)Length));
-        (_measuredLength, Length, _start) = (Length, 0, 0);
+        (_measuredLength, Length, _startOffset) = (Length, 0, 0);
     }
 
     /// <summary>Like <see cref="BeginWritePass()"/>, but writes into a part of a shared array, which is never reused.</summary>
-    public void BeginWritePass(byte[] shared, int start)
+    public void BeginWritePass(byte[] sharedBuffer, int startOffset)
     {
-        (_buffer, _isShared) = (shared, true);
-        (_measuredLength, Length, _start) = (Length, 0, start);
+        (_buffer, _isBufferShared) = (sharedBuffer, true);
+        (_measuredLength, Length, _startOffset) = (Length, 0, startOffset);
     }
 
     /// <summary>Resets the writer and reuses its buffer. The bytes written earlier must no longer be in use.</summary>
     public void Reset()
     {
-        if (_buffer is not null && !_isShared)
+        if (_buffer is not null && !_isBufferShared)
             _spareBuffer = _buffer;
-        (_buffer, Length, _isShared) = (null, 0, false);
+        (_buffer, Length, _isBufferShared) = (null, 0, false);
     }
 
     public void WriteByte(byte value)
     {
         if (_buffer is not null)
-            _buffer[_start + Length] = value;
+            _buffer[_startOffset + Length] = value;
         Length++;
     }
 
@@ -66,7 +66,7 @@ internal sealed class FieldWriter
     public void EnsureFirstByteAtLeast(byte value)
     {
         if (_buffer is not null)
-            _buffer[_start] = Math.Max(_buffer[_start], value);
+            _buffer[_startOffset] = Math.Max(_buffer[_startOffset], value);
     }
 
     public void WriteFlag(bool value) => WriteByte(value ? (byte)1 : (byte)0);
@@ -75,14 +75,14 @@ internal sealed class FieldWriter
     public void WriteVarint(long value)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(value);
-        Length += _buffer is null ? Varints.Length((ulong)value) : Varints.Write(_buffer.AsSpan(_start + (int)Length), (ulong)value);
+        Length += _buffer is null ? Varints.Length((ulong)value) : Varints.Write(_buffer.AsSpan(_startOffset + (int)Length), (ulong)value);
     }
 
     /// <summary>Writes a number in eight bytes.</summary>
     public void WriteInt64(long value)
     {
         if (_buffer is not null)
-            BinaryPrimitives.WriteInt64LittleEndian(_buffer.AsSpan(_start + (int)Length), value);
+            BinaryPrimitives.WriteInt64LittleEndian(_buffer.AsSpan(_startOffset + (int)Length), value);
         Length += 8;
     }
 
@@ -98,7 +98,7 @@ internal sealed class FieldWriter
     {
         WriteVarint(value.Length);
         if (_buffer is not null)
-            value.CopyTo(_buffer.AsSpan(_start + (int)Length));
+            value.CopyTo(_buffer.AsSpan(_startOffset + (int)Length));
         Length += value.Length;
     }
 
@@ -106,6 +106,6 @@ internal sealed class FieldWriter
     public ReadOnlyMemory<byte> Detach()
     {
         Invariant.Check(_buffer is not null && Length == _measuredLength);
-        return _buffer.AsMemory(_start, (int)Length);
+        return _buffer.AsMemory(_startOffset, (int)Length);
     }
 }

@@ -1,10 +1,10 @@
 namespace RaftKv.Commands;
 
 /// <summary>A lease's remaining time, as a leader measured it.</summary>
-/// <param name="Id">The lease.</param>
+/// <param name="LeaseId">The lease.</param>
 /// <param name="GrantIndex">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
 /// <param name="RemainingMillis">Milliseconds; 0 if the lease has expired; <see cref="NoDeadline"/>; or <see cref="UnusedLeaseMarker"/>.</param>
-internal readonly record struct LeaseRemainingTime(long Id, long GrantIndex, long RemainingMillis)
+internal readonly record struct LeaseRemainingTime(long LeaseId, long GrantIndex, long RemainingMillis)
 {
     /// <summary>The maximum size of a reading in a command.</summary>
     public const int BytesMax = 26;

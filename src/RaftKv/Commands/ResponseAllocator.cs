@@ -10,24 +10,24 @@ internal sealed class ResponseAllocator
     private const int ArrayBytes = 2048;
 
     private byte[] _array = [];
-    private int _used;
+    private int _usedBytes;
 
     /// <summary>The writer that is reused to measure and write each response.</summary>
     public FieldWriter Writer { get; } = new();
 
     /// <summary>Reserves space for the response that the writer has measured.</summary>
-    public void Begin(FieldWriter writer)
+    public void BeginResponse(FieldWriter writer)
     {
-        if (_used + writer.Length > _array.Length)
-            (_array, _used) = (GC.AllocateUninitializedArray<byte>(ArrayBytes), 0);
-        writer.BeginWritePass(_array, _used);
+        if (_usedBytes + writer.Length > _array.Length)
+            (_array, _usedBytes) = (GC.AllocateUninitializedArray<byte>(ArrayBytes), 0);
+        writer.BeginWritePass(_array, _usedBytes);
     }
 
     /// <summary>Returns the response that was written.</summary>
-    public ReadOnlyMemory<byte> End(FieldWriter writer)
+    public ReadOnlyMemory<byte> EndResponse(FieldWriter writer)
     {
         ReadOnlyMemory<byte> response = writer.Detach();
-        _used += response.Length;
+        _usedBytes += response.Length;
         return response;
     }
 }

@@ -33,9 +33,9 @@ internal static class ResultCodec
         WriteResult(writer, result);
         if (writer.Length > ResponseAllocator.ResponseBytesMax)
             return Write(result);
-        allocator.Begin(writer);
+        allocator.BeginResponse(writer);
         WriteResult(writer, result);
-        return allocator.End(writer);
+        return allocator.EndResponse(writer);
     }
 
     private static void WriteResult(FieldWriter writer, in StoreResult result)
@@ -61,24 +61,24 @@ internal static class ResultCodec
         if (reader.ReadByte() != Version)
             return OperationStatus.InvalidData;
         StoreCommandStatus status = (StoreCommandStatus)reader.ReadByte();
-        if (status is < StoreCommandStatus.Applied or > StoreCommandStatus.Alarmed)
+        if (status is < StoreCommandStatus.Applied or > StoreCommandStatus.RejectedByAlarm)
             return OperationStatus.InvalidData;
-        StoreResult decoded = new()
+        StoreResult decodedResult = new()
         {
             Status = status,
             Revision = reader.ReadVarint(long.MaxValue),
             CompactedRevision = reader.ReadVarint(long.MaxValue),
             RequestedRevision = reader.ReadInt64(),
             NumericResult = reader.ReadVarint(long.MaxValue),
-            Operation = ReadOptional(ref reader),
+            Operation = ReadOptionalResult(ref reader),
         };
         if (!reader.IsFullyRead)
             return OperationStatus.InvalidData;
-        result = decoded;
+        result = decodedResult;
         return OperationStatus.Done;
     }
 
-    private static OperationResult? ReadOptional(ref FieldReader reader)
+    private static OperationResult? ReadOptionalResult(ref FieldReader reader)
     {
         byte tag = reader.ReadByte();
         return tag == NoOperationTag ? null : ReadOperation(ref reader, tag, 0);
@@ -109,21 +109,21 @@ internal static class ResultCodec
                 writer.WriteVarint(transaction.Revision);
                 writer.WriteFlag(transaction.Succeeded);
                 writer.WriteVarint(transaction.Results.Count);
-                foreach (OperationResult inner in transaction.Results)
-                    WriteOperation(writer, inner);
+                foreach (OperationResult nestedResult in transaction.Results)
+                    WriteOperation(writer, nestedResult);
                 break;
             default:
                 throw new UnreachableException();
         }
     }
 
-    private static void WritePut(FieldWriter writer, long revision, KeyValue? previous)
+    private static void WritePut(FieldWriter writer, long revision, KeyValue? previousPair)
     {
         writer.WriteByte(PutTag);
         writer.WriteVarint(revision);
-        writer.WriteFlag(previous is not null);
-        if (previous is not null)
-            WritePair(writer, previous);
+        writer.WriteFlag(previousPair is not null);
+        if (previousPair is not null)
+            WritePair(writer, previousPair);
     }
 
     private static OperationResult? ReadOperation(ref FieldReader reader, byte tag, int depth)
@@ -134,17 +134,17 @@ internal static class ResultCodec
             case PutTag:
                 return new PutResult { Revision = revision, Previous = reader.ReadCount(1) == 1 ? ReadPair(ref reader) : null };
             case DeleteTag:
-                long deleted = reader.ReadVarint(long.MaxValue);
-                return new DeleteResult { Revision = revision, Deleted = deleted, Previous = ReadPairs(ref reader, int.MaxValue) };
+                long deletedCount = reader.ReadVarint(long.MaxValue);
+                return new DeleteResult { Revision = revision, Deleted = deletedCount, Previous = ReadPairs(ref reader, int.MaxValue) };
             case RangeTag:
                 long count = reader.ReadVarint(long.MaxValue);
-                bool more = reader.ReadFlag();
-                return new RangeResult { Revision = revision, Count = count, More = more, Items = ReadPairs(ref reader, int.MaxValue) };
+                bool hasMore = reader.ReadFlag();
+                return new RangeResult { Revision = revision, Count = count, More = hasMore, Items = ReadPairs(ref reader, int.MaxValue) };
             case TransactionTag when depth < CommandCodec.DepthMax:
                 bool succeeded = reader.ReadFlag();
                 return new TransactionResult { Revision = revision, Succeeded = succeeded, Results = ReadResults(ref reader, depth + 1) };
             default:
-                reader.Fail();
+                reader.MarkFailed();
                 return null;
         }
     }
@@ -153,7 +153,7 @@ internal static class ResultCodec
     {
         int count = reader.ReadCount(CommandCodec.ListLengthMax);
         List<OperationResult> results = new(Math.Min(count, CommandCodec.InitialCapacityMax));
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             if (ReadOperation(ref reader, reader.ReadByte(), depth) is { } result)
                 results.Add(result);
@@ -178,11 +178,11 @@ internal static class ResultCodec
         writer.WriteLeaseId(pair.Lease);
     }
 
-    private static List<KeyValue> ReadPairs(ref FieldReader reader, int max)
+    private static List<KeyValue> ReadPairs(ref FieldReader reader, int countMax)
     {
-        int count = reader.ReadCount(max);
+        int count = reader.ReadCount(countMax);
         List<KeyValue> pairs = new(Math.Min(count, CommandCodec.InitialCapacityMax));
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
             pairs.Add(ReadPair(ref reader));
         return pairs;
     }

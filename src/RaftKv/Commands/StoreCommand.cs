@@ -64,35 +64,35 @@ internal sealed class CompactCommand(long revision) : StoreCommand
 /// <summary>A step of an erasure.</summary>
 /// <param name="step">The step.</param>
 /// <param name="revision">The revision that <see cref="ErasureStep.Request"/> returned. Unused in that step.</param>
-/// <param name="member">The member that reports, or that repeats a request after the objects' snapshots. Otherwise 0.</param>
+/// <param name="memberId">The member that reports, or that repeats a request after the objects' snapshots. Otherwise 0.</param>
 /// <param name="text">The step's text in UTF-8.</param>
-internal sealed class EraseCommand(ErasureStep step, long revision = 0, long member = 0, ReadOnlyMemory<byte> text = default) : StoreCommand
+internal sealed class EraseCommand(ErasureStep step, long revision = 0, long memberId = 0, ReadOnlyMemory<byte> text = default) : StoreCommand
 {
     public ErasureStep Step => step;
 
     public long Revision => revision;
 
-    public long Member => member;
+    public long MemberId => memberId;
 
     public ReadOnlyMemory<byte> Text => text;
 }
 
 /// <summary>Grants a lease.</summary>
-/// <param name="lease">The lease ID.</param>
-/// <param name="timeToLive">How long the lease lasts without a keep-alive, in milliseconds.</param>
-internal sealed class GrantLeaseCommand(long lease, long timeToLive) : StoreCommand
+/// <param name="leaseId">The lease ID.</param>
+/// <param name="timeToLiveMillis">How long the lease lasts without a keep-alive, in milliseconds.</param>
+internal sealed class GrantLeaseCommand(long leaseId, long timeToLiveMillis) : StoreCommand
 {
-    public long Lease => lease;
+    public long LeaseId => leaseId;
 
-    public long TimeToLive => timeToLive;
+    public long TimeToLiveMillis => timeToLiveMillis;
 
     public override bool GrowsStore => true;
 }
 
 /// <summary>Revokes a lease, and deletes its keys.</summary>
-internal sealed class RevokeLeaseCommand(long lease) : StoreCommand
+internal sealed class RevokeLeaseCommand(long leaseId) : StoreCommand
 {
-    public long Lease => lease;
+    public long LeaseId => leaseId;
 }
 
 /// <summary>

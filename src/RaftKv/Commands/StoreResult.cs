@@ -22,7 +22,7 @@ internal enum StoreCommandStatus : byte
     AnswerTooLarge = 5,
 
     /// <summary>The command was applied, but its response was too large to build or to keep. See <see cref="StoreResult.Effect"/>.</summary>
-    AppliedUnanswered = 6,
+    AppliedWithoutResponse = 6,
 
     /// <summary>The lease does not exist; nothing was changed.</summary>
     LeaseNotFound = 7,
@@ -34,19 +34,19 @@ internal enum StoreCommandStatus : byte
     KeyNotFound = 9,
 
     /// <summary>The lease times were measured by the leader of another term; nothing was changed.</summary>
-    OtherTerm = 10,
+    TermMismatch = 10,
 
     /// <summary>A record does not have the expected version; nothing was changed.</summary>
     RecordChanged = 11,
 
     /// <summary>The session was idle and has been evicted; nothing was changed.</summary>
-    SessionForgotten = 12,
+    SessionEvicted = 12,
 
     /// <summary>The sender abandoned the write and has reused its session slot; nothing was changed.</summary>
-    GivenUp = 13,
+    AbandonedBySender = 13,
 
     /// <summary>An alarm is active, and the command may put a key or grants a lease; nothing was changed.</summary>
-    Alarmed = 14,
+    RejectedByAlarm = 14,
 }
 
 /// <summary>What an operation did to the keys.</summary>
@@ -80,7 +80,7 @@ internal readonly struct StoreResult
     public long NumericResult { get; init; }
 
     /// <summary>
-    /// With <see cref="StoreCommandStatus.AppliedUnanswered"/>, what the operation did. It is encoded as <see cref="NumericResult"/>.
+    /// With <see cref="StoreCommandStatus.AppliedWithoutResponse"/>, what the operation did. It is encoded as <see cref="NumericResult"/>.
     /// </summary>
     public WriteEffect Effect => (WriteEffect)NumericResult;
 

@@ -7,18 +7,18 @@ namespace RaftKv.Commands;
 internal static class TtlLeaseIdRange
 {
     /// <summary>The start of the range: "TTL" in ASCII, followed by zeros. It is never generated.</summary>
-    public const long First = 0x54544CL << (8 * (sizeof(long) - PrefixBytes));
+    public const long FirstId = 0x54544CL << (8 * (sizeof(long) - PrefixBytes));
 
     /// <summary>How many leading bytes all IDs of the range share.</summary>
     public const int PrefixBytes = 3;
 
     private const long SuffixMask = (1L << (8 * (sizeof(long) - PrefixBytes))) - 1;
 
-    public static bool Contains(long id) => (id & ~SuffixMask) == First;
+    public static bool Contains(long id) => (id & ~SuffixMask) == FirstId;
 
     /// <summary>Maps a random number into the range.</summary>
-    public static long MapIntoRange(long random) => First | Math.Max(1, random & SuffixMask);
+    public static long MapIntoRange(long randomBits) => FirstId | Math.Max(1, randomBits & SuffixMask);
 
     /// <summary>Maps a random number to an ID outside the range. It is positive, like the IDs that etcd generates.</summary>
-    public static long MapOutsideRange(long random) => Math.Max(1, (random & long.MaxValue) is var id && Contains(id) ? id & SuffixMask : id);
+    public static long MapOutsideRange(long randomBits) => Math.Max(1, (randomBits & long.MaxValue) is var id && Contains(id) ? id & SuffixMask : id);
 }

@@ -7,29 +7,29 @@ internal sealed class CoordinationServices
 {
     private static readonly ConditionalWeakTable<IKeyValueStore, CoordinationServices> Instances = [];
 
-    private readonly LeasePool _leases;
+    private readonly LeasePool _leasePool;
     private readonly KeyValueStore? _embeddedStore;
 
-    public CoordinationServices(IKeyValueStore store, TimeProvider time)
+    public CoordinationServices(IKeyValueStore store, TimeProvider timeProvider)
     {
-        LeasePool leases = new(store, time, StoreEnvironment.CustomLeaseClockOf(store));
-        (_leases, _embeddedStore) = (leases, StoreEnvironment.EmbeddedStoreOf(store));
+        LeasePool leasePool = new(store, timeProvider, StoreEnvironment.CustomLeaseClockOf(store));
+        (_leasePool, _embeddedStore) = (leasePool, StoreEnvironment.EmbeddedStoreOf(store));
         LocalWaiterRegistry localWaiters = new();
-        WaiterConcurrencyLimiter admission = new(store);
-        RestoredLeaseVerifier restoredLeases = new(store, time);
-        LocalKeyLockTable keyLocks = new(store, time);
-        ContentionBackoff backoff = new(store, time);
-        Locks = new Locks(time, CreateWaitQueue);
-        Semaphores = new Semaphores(time, CreateWaitQueue);
-        Elections = new Elections(store, time, restoredLeases, CreateWaitQueue);
-        Barriers = new Barriers(store, time, leases, admission, CreateWaitQueue);
-        Counters = new Counters(store, time, backoff);
-        Queues = new Queues(store, time, leases);
-        Services = new Services(store, time, restoredLeases, CreateWaitQueue);
-        Transactions = new OptimisticTransactionRunner(store, time, keyLocks, backoff);
-        Updates = new UpdatePipeline(store, time, keyLocks, backoff);
+        WaiterConcurrencyLimiter waiterLimiter = new(store);
+        RestoredLeaseVerifier restoredLeaseVerifier = new(store, timeProvider);
+        LocalKeyLockTable keyLocks = new(store, timeProvider);
+        ContentionBackoff backoff = new(store, timeProvider);
+        Locks = new Locks(timeProvider, CreateWaitQueue);
+        Semaphores = new Semaphores(timeProvider, CreateWaitQueue);
+        Elections = new Elections(store, timeProvider, restoredLeaseVerifier, CreateWaitQueue);
+        Barriers = new Barriers(store, timeProvider, leasePool, waiterLimiter, CreateWaitQueue);
+        Counters = new Counters(store, timeProvider, backoff);
+        Queues = new Queues(store, timeProvider, leasePool);
+        Services = new Services(store, timeProvider, restoredLeaseVerifier, CreateWaitQueue);
+        TransactionRunner = new OptimisticTransactionRunner(store, timeProvider, keyLocks, backoff);
+        UpdatePipeline = new UpdatePipeline(store, timeProvider, keyLocks, backoff);
 
-        WaitQueue CreateWaitQueue(string name) => new(store, leases, localWaiters, admission, name);
+        WaitQueue CreateWaitQueue(string name) => new(store, leasePool, localWaiters, waiterLimiter, name);
     }
 
     public Locks Locks { get; }
@@ -46,23 +46,23 @@ internal sealed class CoordinationServices
 
     public Services Services { get; }
 
-    public OptimisticTransactionRunner Transactions { get; }
+    public OptimisticTransactionRunner TransactionRunner { get; }
 
-    public UpdatePipeline Updates { get; }
+    public UpdatePipeline UpdatePipeline { get; }
 
     /// <summary>Returns the store's coordinator, which lives as long as the store.</summary>
     public static CoordinationServices Of(IKeyValueStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        CoordinationServices coordinator = Instances.GetValue(
+        CoordinationServices services = Instances.GetValue(
             store, static added => new CoordinationServices(added, StoreEnvironment.TimeProviderOf(added)));
-        if (coordinator._embeddedStore is { GetHeldLeaseIds: null } member)
+        if (services._embeddedStore is { GetHeldLeaseIds: null } member)
             member.GetHeldLeaseIds = HeldLeasesOf(member);
-        return coordinator;
+        return services;
     }
 
     // Lists the leases of all of a member's coordinators. There is one for the member itself, and one for each of its decorators.
     private static Func<int, long[]> HeldLeasesOf(KeyValueStore member) => countMax =>
         [.. Instances.Where(pair => pair.Value._embeddedStore == member).SelectMany(
-            pair => pair.Value._leases.ListHeldLeaseIds(countMax)).Take(countMax)];
+            pair => pair.Value._leasePool.ListHeldLeaseIds(countMax)).Take(countMax)];
 }

@@ -9,14 +9,15 @@ namespace RaftKv.Coordination;
 public sealed class Counters
 {
     private readonly IKeyValueStore _store;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly ContentionBackoff _backoff;
     private readonly Lock _lock = new();
 
     // For each counter with a write in flight, the additions for the next write.
     private readonly Dictionary<string, Batch> _pendingBatches = [];
 
-    internal Counters(IKeyValueStore store, TimeProvider time, ContentionBackoff backoff) => (_store, _time, _backoff) = (store, time, backoff);
+    internal Counters(IKeyValueStore store, TimeProvider timeProvider, ContentionBackoff backoff) =>
+        (_store, _timeProvider, _backoff) = (store, timeProvider, backoff);
 
     /// <summary>Atomically adds to a counter. A new counter starts at 0.</summary>
     /// <param name="name">The counter's name, which is its key.</param>
@@ -32,17 +33,17 @@ public sealed class Counters
         cancellationToken.ThrowIfCancellationRequested();
         Batch batch;
         int index;
-        bool isFirst;
+        bool isFirstInBatch;
         lock (_lock)
         {
-            isFirst = !_pendingBatches.TryGetValue(name, out Batch? pending);
-            _pendingBatches[name] = batch = pending ?? new Batch();
+            isFirstInBatch = !_pendingBatches.TryGetValue(name, out Batch? pendingBatch);
+            _pendingBatches[name] = batch = pendingBatch ?? new Batch();
             index = batch.Amounts.Count;
             batch.Amounts.Add(amount);
         }
-        if (isFirst)
-            _ = WriteAsync(name);
-        return (await batch.Values.Task.WaitAsync(cancellationToken).InPlace())[index]
+        if (isFirstInBatch)
+            _ = WriteBatchAsync(name);
+        return (await batch.Completion.Task.WaitAsync(cancellationToken).InPlace())[index]
             ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
     }
 
@@ -52,7 +53,7 @@ public sealed class Counters
     public async ValueTask<long> GetAsync(string name, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        return ParseValue(await _store.GetAsync(KeyRange.Bytes(name), cancellationToken: cancellationToken).InPlace());
+        return ParseValue(await _store.GetAsync(KeyRange.ToUtf8(name), cancellationToken: cancellationToken).InPlace());
     }
 
     private static long ParseValue(KeyValue? pair) => pair is null ? 0
@@ -60,7 +61,7 @@ public sealed class Counters
         : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
 
     // One loop runs per counter, until no additions are pending.
-    private async Task WriteAsync(string name)
+    private async Task WriteBatchAsync(string name)
     {
         while (true)
         {
@@ -78,11 +79,11 @@ public sealed class Counters
             try
             {
                 long?[] values = await CommitAdditionsAsync(name, batch.Amounts).InPlace();
-                InlineCompletion.Complete(_store, () => batch.Values.SetResult(values));
+                InlineCompletion.Complete(_store, () => batch.Completion.SetResult(values));
             }
             catch (Exception error)
             {
-                InlineCompletion.Complete(_store, () => batch.Values.SetException(error));
+                InlineCompletion.Complete(_store, () => batch.Completion.SetException(error));
             }
         }
     }
@@ -92,28 +93,29 @@ public sealed class Counters
     {
         KeyRange key = KeyRange.Single(name);
         await _backoff.WaitAsync(name, CancellationToken.None).InPlace();
-        long start = _time.GetTimestamp();
-        KeyValue? current = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
+        long startTimestamp = _timeProvider.GetTimestamp();
+        KeyValue? currentPair = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
         while (true)
         {
-            long value = ParseValue(current);
+            long value = ParseValue(currentPair);
             long?[] values = new long?[amounts.Count];
             for (int i = 0; i < values.Length; i++)
             {
                 if ((Int128)value + amounts[i] is var sum && sum >= long.MinValue && sum <= long.MaxValue)
                     values[i] = value = (long)sum;
             }
-            byte[] encoded = Encoding.UTF8.GetBytes(value.ToString(CultureInfo.InvariantCulture));
-            Operation[] put = values.All(static result => result is null)
+            byte[] encodedValue = Encoding.UTF8.GetBytes(value.ToString(CultureInfo.InvariantCulture));
+            Operation[] putOperations = values.All(static result => result is null)
                 ? []
-                : [Operation.Put(key.Start, encoded, PutOptions.KeepingLease(current?.Lease))];
+                : [Operation.Put(key.Start, encodedValue, PutOptions.KeepingLease(currentPair?.Lease))];
             TransactionResult? commitResult = await _store.TryCommitAsync(
-                Transaction.When(Compare.ModRevision(key).Equal(current?.ModRevision ?? 0)).Then(put).Else(Operation.Range(key))).InPlace();
-            _backoff.RecordAttempt(name, current, start, writes: commitResult is { Succeeded: false } ? 0 : 1);
+                Transaction.When(Compare.ModRevision(key).Equal(currentPair?.ModRevision ?? 0)).Then(putOperations).Else(Operation.Range(key)))
+                    .InPlace();
+            _backoff.RecordAttempt(name, currentPair, startTimestamp, writeCount: commitResult is { Succeeded: false } ? 0 : 1);
             if (commitResult is null or { Succeeded: true })
                 return values;
-            start = _time.GetTimestamp();
-            current = ((RangeResult)commitResult.Results[0]).Items is [var pair] ? pair : null;
+            startTimestamp = _timeProvider.GetTimestamp();
+            currentPair = ((RangeResult)commitResult.Results[0]).Items is [var pair] ? pair : null;
         }
     }
 
@@ -122,6 +124,6 @@ public sealed class Counters
         public List<long> Amounts { get; } = [];
 
         /// <summary>The result of each addition. Continuations run inline.</summary>
-        public TaskCompletionSource<long?[]> Values { get; } = new();
+        public TaskCompletionSource<long?[]> Completion { get; } = new();
     }
 }

@@ -37,7 +37,7 @@ public abstract class Hold : IAsyncDisposable
     public bool IsHeld => _entry.IsHeld;
 
     /// <summary>A transaction condition that fails once another caller can acquire the hold. Use it only with the same store.</summary>
-    public Compare Guard => _entry.Guard;
+    public Compare Guard => _entry.CreateRevisionGuard;
 
     internal WaitEntry WaitEntry => _entry;
 
@@ -51,10 +51,10 @@ public abstract class Hold : IAsyncDisposable
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        TransactionResult guarded = await _entry.Store.TransactAsync(
+        TransactionResult guardedResult = await _entry.Store.TransactAsync(
             Transaction.When(Guard, _entry.LeaseGuard).Then(Operation.Nested(transaction)), cancellationToken).InPlace();
-        if (guarded.Succeeded)
-            return (TransactionResult)guarded.Results[0];
+        if (guardedResult.Succeeded)
+            return (TransactionResult)guardedResult.Results[0];
         _entry.MarkLost();
         throw new RaftKvException("The lock, leadership or queue item is no longer held. Nothing was written.", WriteOutcome.NotApplied)
         {

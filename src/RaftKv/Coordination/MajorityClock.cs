@@ -4,5 +4,6 @@ namespace RaftKv.Coordination;
 internal static class MajorityClock
 {
     /// <summary>Returns the latest time that more than half of the clocks have reached.</summary>
-    public static DateTimeOffset MajorityTime(IReadOnlyCollection<DateTimeOffset> clocks) => clocks.Order().ElementAt((clocks.Count - 1) / 2);
+    public static DateTimeOffset MajorityTime(IReadOnlyCollection<DateTimeOffset> clockTimes) =>
+        clockTimes.Order().ElementAt((clockTimes.Count - 1) / 2);
 }

@@ -26,7 +26,7 @@ public static class OptimisticExtensions
         this IKeyValueStore store, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(function);
-        return CoordinationServices.Of(store).Transactions.RunAsync(function, cancellationToken);
+        return CoordinationServices.Of(store).TransactionRunner.RunAsync(function, cancellationToken);
     }
 
     /// <inheritdoc cref="TransactAsync{T}"/>
@@ -60,15 +60,15 @@ public static class OptimisticExtensions
         this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        return RunAsync(CoordinationServices.Of(store).Updates);
+        return RunAsync(CoordinationServices.Of(store).UpdatePipeline);
 
-        async ValueTask<T?> RunAsync(UpdatePipeline updates)
+        async ValueTask<T?> RunAsync(UpdatePipeline pipeline)
         {
             T? value = default;
-            await updates.RunAsync(key, Compute, cancellationToken).InPlace();
+            await pipeline.RunAsync(key, ComputeNewValue, cancellationToken).InPlace();
             return value;
 
-            byte[]? Compute(KeyValue? pair)
+            byte[]? ComputeNewValue(KeyValue? pair)
             {
                 value = update(pair is null ? default : JsonValueDeserializer.Read(pair, type));
                 return value is null ? null : JsonSerializer.SerializeToUtf8Bytes(value, type);

@@ -24,7 +24,7 @@ internal sealed class WatchedRangeCache<TCopy>(
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stopping = new();
-    private TaskCompletionSource _changed = NewSignal();
+    private TaskCompletionSource _changedSignal = NewSignal();
     private TCopy? _current;
     private long _revision;
     private Exception? _endReason;
@@ -44,23 +44,23 @@ internal sealed class WatchedRangeCache<TCopy>(
     /// <summary>Reads the range, and starts to watch it.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        await ReadAsync(cancellationToken).ConfigureAwait(false);
+        await ReloadAsync(cancellationToken).ConfigureAwait(false);
         Completion = RunAsync();
     }
 
     /// <summary>Yields the current copy, and then each newer one. Changes in quick succession may be combined.</summary>
     public async IAsyncEnumerable<TCopy> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        TCopy? last = null;
+        TCopy? lastYieldedCopy = null;
         while (true)
         {
-            Task changed = Volatile.Read(ref _changed).Task;
-            if (Current is var next && next != last)
-                yield return last = next;
+            Task changedTask = Volatile.Read(ref _changedSignal).Task;
+            if (Current is var currentCopy && currentCopy != lastYieldedCopy)
+                yield return lastYieldedCopy = currentCopy;
             else if (EndReason is { } reason)
                 throw reason;
             else
-                await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await changedTask.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -72,7 +72,7 @@ internal sealed class WatchedRangeCache<TCopy>(
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private async Task ReadAsync(CancellationToken cancellationToken)
+    private async Task ReloadAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -80,8 +80,8 @@ internal sealed class WatchedRangeCache<TCopy>(
             List<(string, KeyValue?)> pairs = [];
             try
             {
-                RangeOptions atRevision = new() { Revision = revision };
-                await foreach (KeyValue pair in store.EnumerateAsync(range, atRevision, cancellationToken).ConfigureAwait(false))
+                RangeOptions rangeOptions = new() { Revision = revision };
+                await foreach (KeyValue pair in store.EnumerateAsync(range, rangeOptions, cancellationToken).ConfigureAwait(false))
                     pairs.Add((pair.KeyText, pair));
                 Publish(null, pairs, revision);
                 return;
@@ -100,7 +100,7 @@ internal sealed class WatchedRangeCache<TCopy>(
             try
             {
                 if (needsReload)
-                    await ReadAsync(_stopping.Token).ConfigureAwait(false);
+                    await ReloadAsync(_stopping.Token).ConfigureAwait(false);
                 needsReload = false;
                 WatchOptions watchOptions = new() { FromRevision = _revision + 1, ReportsProgress = true };
                 await foreach (WatchBatch batch in store.WatchAsync(range, watchOptions, _stopping.Token).ConfigureAwait(false))
@@ -119,7 +119,7 @@ internal sealed class WatchedRangeCache<TCopy>(
             {
                 Volatile.Write(ref _failure, _stopping.IsCancellationRequested ? null : reason);
                 Volatile.Write(ref _endReason, _failure ?? new ObjectDisposedException(ownerName));
-                Signal();
+                SignalChanged();
                 return;
             }
         }
@@ -131,8 +131,8 @@ internal sealed class WatchedRangeCache<TCopy>(
     {
         Volatile.Write(ref _current, apply(previous, changes, revision));
         _revision = revision;
-        Signal();
+        SignalChanged();
     }
 
-    private void Signal() => Interlocked.Exchange(ref _changed, NewSignal()).SetResult();
+    private void SignalChanged() => Interlocked.Exchange(ref _changedSignal, NewSignal()).SetResult();
 }

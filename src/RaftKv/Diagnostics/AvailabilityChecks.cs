@@ -5,16 +5,20 @@ namespace RaftKv.Diagnostics;
 /// <summary>Checks that the cluster has a leader, and that its members are reachable and not lagging.</summary>
 internal static class AvailabilityChecks
 {
-    public static IEnumerable<Finding> Run(ClusterFacts facts, ClusterFacts? earlier) =>
-        CheckQuorum(facts).Concat(CheckUnreachable(facts)).Concat(CheckFaults(facts)).Concat(earlier is null ? [] : CheckLag(facts, earlier));
+    public static IEnumerable<Finding> Run(ClusterFacts facts, ClusterFacts? earlierFacts) =>
+        CheckQuorum(facts).Concat(CheckUnreachable(facts)).Concat(CheckFaults(facts)).Concat(
+            earlierFacts is null ? [] : CheckLag(facts, earlierFacts));
 
-    /// <summary>Returns how many of the entries that were committed in <paramref name="earlier"/> a member has not yet applied or received.</summary>
-    public static long EntriesBehind(ClusterFacts facts, ClusterFacts earlier, long member)
+    /// <summary>
+    /// Returns how many of the entries that were committed in <paramref name="earlierFacts"/> a member has not yet applied or received.
+    /// </summary>
+    public static long EntriesBehind(ClusterFacts facts, ClusterFacts earlierFacts, long memberId)
     {
-        if (facts.FindLeader() is not { } leader || earlier.FindLeader() is not { } earlierLeader || leader.Health?.Absent.Contains(member) == true)
+        if (facts.FindLeader() is not { } leader || earlierFacts.FindLeader() is not { } earlierLeader
+            || leader.Health?.Absent.Contains(memberId) == true)
             return 0;
         // Members of older releases do not report facts, so fall back to the leader's match index.
-        long? reachedIndex = facts.FactsOf(member)?.Applied ?? leader.Peers.FirstOrDefault(peer => peer.Id == member)?.Match;
+        long? reachedIndex = facts.FactsOf(memberId)?.Applied ?? leader.Peers.FirstOrDefault(peer => peer.Id == memberId)?.Match;
         return Math.Max(0, earlierLeader.Committed - (reachedIndex ?? earlierLeader.Committed));
     }
 
@@ -27,10 +31,10 @@ internal static class AvailabilityChecks
                 CheckNames.Quorum, IsCritical: true, [], conflict,
                 "Follow the advice at the end of this finding. Before you empty a directory, back up its data with `raftkv snapshot save`.");
         }
-        MemberFacts[] running = [.. facts.Answers.Where(static report => report.Fault is null)];
+        MemberFacts[] runningMembers = [.. facts.Answers.Where(static report => report.Fault is null)];
         ListedMember[] voters = [.. facts.Members.Where(static member => member.Votes)];
-        if (running.Length > 0 && running.All(static report => report.Leader is null))
-            yield return NoLeaderFinding(facts, running, voters);
+        if (runningMembers.Length > 0 && runningMembers.All(static report => report.Leader is null))
+            yield return NoLeaderFinding(facts, runningMembers, voters);
         else if (facts.FindLeader() is { } leader && voters.Length < leader.VotersWanted)
         {
             yield return new Finding(
@@ -40,7 +44,7 @@ internal static class AvailabilityChecks
         }
     }
 
-    private static Finding NoLeaderFinding(ClusterFacts facts, MemberFacts[] running, ListedMember[] voters)
+    private static Finding NoLeaderFinding(ClusterFacts facts, MemberFacts[] runningMembers, ListedMember[] voters)
     {
         if (voters.Length == 0)
         {
@@ -48,19 +52,21 @@ internal static class AvailabilityChecks
                 CheckNames.Quorum, IsCritical: true, [], "The member has not joined a cluster yet, so writes fail.",
                 "Start the other replicas, and check `Peers` or `JoinThrough`. The member's log lists the replicas that it is waiting for.");
         }
-        string[] missing = [.. voters.Where(voter => running.All(report => report.Id != voter.Id)).Select(static voter => voter.Name)];
-        int reachable = voters.Length - missing.Length;
-        if (!QuorumLossDiagnosis.IsLost(voters.Length, reachable))
+        string[] missingVoterNames =
+            [.. voters.Where(voter => runningMembers.All(report => report.Id != voter.Id)).Select(static voter => voter.Name)];
+        int reachableVoterCount = voters.Length - missingVoterNames.Length;
+        if (!QuorumLossDiagnosis.IsLost(voters.Length, reachableVoterCount))
         {
             return new Finding(
                 CheckNames.Quorum, IsCritical: true, [], "There is no leader although a quorum of voters is reachable, so writes fail.",
                 "Read the members' logs. Elections fail if a disk or the network takes longer than the election timeout: raise `TickInterval` "
                 + "(server: `--election-timeout`).");
         }
-        string mostUpToDateName = facts.NameOf(running.MaxBy(static report => (report.LastTerm, report.LastIndex))!.Id);
+        string mostUpToDateName = facts.NameOf(runningMembers.MaxBy(static report => (report.LastTerm, report.LastIndex))!.Id);
         return new Finding(
-            CheckNames.Quorum, IsCritical: true, missing,
-            $"The quorum is lost, so writes fail: {reachable} of {voters.Length} voters are reachable. Missing: {FormatMembers(missing)}.",
+            CheckNames.Quorum, IsCritical: true, missingVoterNames,
+            $"The quorum is lost, so writes fail: {reachableVoterCount} of {voters.Length} voters are reachable. Missing: "
+                + $"{FormatMembers(missingVoterNames)}.",
             $"Start the missing members, or repair the network. Only if they are permanently lost, stop member {mostUpToDateName}, which has the "
             + "newest log of the reachable members, and run `raftkv force-new-cluster` on its directory.");
     }
@@ -69,14 +75,14 @@ internal static class AvailabilityChecks
     {
         if (facts.FindHealth() is not { } health)
             yield break;
-        bool isAutomatic = facts.Answers.Any(static report => report.VotersWanted > 0);
+        bool isMembershipAutomatic = facts.Answers.Any(static report => report.VotersWanted > 0);
         foreach (ListedMember member in facts.Members.Where(member => health.Absent.Contains(member.Id)))
         {
             string location = member.Address is null ? "" : $" at {member.Address}";
             string toleranceText = !member.Votes ? "It is not a voter."
                 : health.FailuresTolerated == 0 ? "One more failure stops all writes."
                 : $"The cluster tolerates {FormatCount(health.FailuresTolerated, "more failure")}.";
-            string adviceIfLost = isAutomatic ? "start another replica: the cluster replaces the member automatically"
+            string adviceIfLost = isMembershipAutomatic ? "start another replica: the cluster replaces the member automatically"
                 : member.Votes ? "use `raftkv member remove` and `raftkv member add`"
                 : "use `raftkv member remove`";
             yield return new Finding(
@@ -106,16 +112,16 @@ internal static class AvailabilityChecks
         }
     }
 
-    private static IEnumerable<Finding> CheckLag(ClusterFacts facts, ClusterFacts earlier)
+    private static IEnumerable<Finding> CheckLag(ClusterFacts facts, ClusterFacts earlierFacts)
     {
-        foreach (ListedMember member in facts.Members.Where(member => earlier.Members.Any(known => known.Id == member.Id)))
+        foreach (ListedMember member in facts.Members.Where(member => earlierFacts.Members.Any(known => known.Id == member.Id)))
         {
-            if (EntriesBehind(facts, earlier, member.Id) is not (> 0 and var behind)
+            if (EntriesBehind(facts, earlierFacts, member.Id) is not (> 0 and var entriesBehind)
                 || facts.FactsOf(member.Id) is { IsRebuilding: true } or { IsRepairing: true } or { Fault: not null })
                 continue;
             yield return new Finding(
                 CheckNames.Lag, IsCritical: false, [member.Name],
-                $"Member {member.Name} lacks {FormatCount(behind, "entry", "entries")} that the leader committed more than "
+                $"Member {member.Name} lacks {FormatCount(entriesBehind, "entry", "entries")} that the leader committed more than "
                 + $"{FormatDuration(ClusterDiagnoser.LagSampleInterval)} ago.",
                 "This is normal just after a start. Otherwise check the member's disk, CPU and network. Do not restart another member until "
                 + "`raftkv status` shows that this one has caught up.");

@@ -19,12 +19,12 @@ internal sealed class ClusterFacts
 
     /// <exception cref="JsonException">The text is not valid diagnostic data.</exception>
     public static ClusterFacts Parse(string json) =>
-        JsonSerializer.Deserialize(json, FactsJson.Default.ClusterFacts) ?? throw new JsonException("The diagnostic data is empty.");
+        JsonSerializer.Deserialize(json, DiagnosticsJsonContext.Default.ClusterFacts) ?? throw new JsonException("The diagnostic data is empty.");
 
-    public string NameOf(long member) =>
-        Members.FirstOrDefault(entry => entry.Id == member)?.Name ?? member.ToString(CultureInfo.InvariantCulture);
+    public string NameOf(long memberId) =>
+        Members.FirstOrDefault(entry => entry.Id == memberId)?.Name ?? memberId.ToString(CultureInfo.InvariantCulture);
 
-    public MemberFacts? FactsOf(long member) => Answers.FirstOrDefault(report => report.Id == member);
+    public MemberFacts? FactsOf(long memberId) => Answers.FirstOrDefault(report => report.Id == memberId);
 
     /// <summary>Returns the response of the leader with the highest term, or null if no leader responded.</summary>
     public MemberFacts? FindLeader() => Answers.Where(static report => report.Leader == report.Id).MaxBy(static report => report.Term);

@@ -17,7 +17,7 @@ internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, Me
 
     public byte[] Encode()
     {
-        byte[] body = Facts is null ? [] : JsonSerializer.SerializeToUtf8Bytes(Facts, FactsJson.Default.MemberFacts);
+        byte[] body = Facts is null ? [] : JsonSerializer.SerializeToUtf8Bytes(Facts, DiagnosticsJsonContext.Default.MemberFacts);
         byte[] bytes = new byte[HeaderBytes + body.Length];
         bytes[0] = Marker;
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), RequestId);
@@ -37,7 +37,7 @@ internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, Me
             return request;
         try
         {
-            MemberFacts? facts = JsonSerializer.Deserialize(bytes[HeaderBytes..], FactsJson.Default.MemberFacts);
+            MemberFacts? facts = JsonSerializer.Deserialize(bytes[HeaderBytes..], DiagnosticsJsonContext.Default.MemberFacts);
             return facts is null ? null : request with { Facts = facts };
         }
         catch (JsonException)

@@ -17,9 +17,9 @@ internal sealed class DiskUsageMeter(params string?[] directories)
             return default;
         try
         {
-            long used = _directories.SelectMany(static path => new DirectoryInfo(path).EnumerateFiles("*", AllFiles)).Take(FilesMax)
+            long usedBytes = _directories.SelectMany(static path => new DirectoryInfo(path).EnumerateFiles("*", AllFiles)).Take(FilesMax)
                 .DistinctBy(static file => file.FullName).Sum(static file => file.Exists ? file.Length : 0);
-            return (used, _directories.Min(static path => new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace));
+            return (usedBytes, _directories.Min(static path => new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

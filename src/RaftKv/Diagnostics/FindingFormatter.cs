@@ -17,15 +17,15 @@ internal static class FindingFormatter
 
     public static string FormatSize(long bytes)
     {
-        (double size, int unit) = (bytes, 0);
-        for (; size >= 1024 && unit < Units.Length - 1; unit++)
+        (double size, int unitIndex) = (bytes, 0);
+        for (; size >= 1024 && unitIndex < Units.Length - 1; unitIndex++)
             size /= 1024;
-        return $"{size.ToString(unit == 0 || size >= 100 ? "F0" : "F1", CultureInfo.InvariantCulture)} {Units[unit]}";
+        return $"{size.ToString(unitIndex == 0 || size >= 100 ? "F0" : "F1", CultureInfo.InvariantCulture)} {Units[unitIndex]}";
     }
 
-    public static string FormatDuration(TimeSpan time) =>
-        time.TotalDays >= 2 ? FormatCount((long)time.TotalDays, "day")
-        : time.TotalHours >= 2 ? FormatCount((long)time.TotalHours, "hour")
-        : time.TotalMinutes >= 2 ? FormatCount((long)time.TotalMinutes, "minute")
-        : FormatCount((long)time.TotalSeconds, "second");
+    public static string FormatDuration(TimeSpan duration) =>
+        duration.TotalDays >= 2 ? FormatCount((long)duration.TotalDays, "day")
+        : duration.TotalHours >= 2 ? FormatCount((long)duration.TotalHours, "hour")
+        : duration.TotalMinutes >= 2 ? FormatCount((long)duration.TotalMinutes, "minute")
+        : FormatCount((long)duration.TotalSeconds, "second");
 }

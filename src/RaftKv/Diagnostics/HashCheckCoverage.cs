@@ -6,16 +6,16 @@ namespace RaftKv.Diagnostics;
 internal static class HashCheckCoverage
 {
     /// <summary>Lists the members that respond, but whose hash was compared with no other member's.</summary>
-    /// <param name="hashed">The facts that were collected with hashes.</param>
-    /// <param name="latest">The facts of the report, which may be newer.</param>
-    public static IEnumerable<(string Member, string Reason)> ListUncomparedMembers(ClusterFacts hashed, ClusterFacts latest) =>
-        from member in latest.Members
-        where latest.Members.Count > 1 && latest.FactsOf(member.Id) is not null
-        let reason = Reason(hashed, hashed.FactsOf(member.Id))
+    /// <param name="factsWithHashes">The facts that were collected with hashes.</param>
+    /// <param name="latestFacts">The facts of the report, which may be newer.</param>
+    public static IEnumerable<(string Member, string Reason)> ListUncomparedMembers(ClusterFacts factsWithHashes, ClusterFacts latestFacts) =>
+        from member in latestFacts.Members
+        where latestFacts.Members.Count > 1 && latestFacts.FactsOf(member.Id) is not null
+        let reason = DescribeWhyUncompared(factsWithHashes, factsWithHashes.FactsOf(member.Id))
         where reason is not null
         select (member.Name, reason);
 
-    private static string? Reason(ClusterFacts facts, MemberFacts? member) => member switch
+    private static string? DescribeWhyUncompared(ClusterFacts facts, MemberFacts? member) => member switch
     {
         null => "it did not respond when the hashes were taken",
         { Hash: { } hash } => facts.Answers.Count(other => other.Hash?.CompactedRevision == hash.CompactedRevision) > 1

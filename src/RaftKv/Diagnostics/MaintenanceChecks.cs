@@ -22,37 +22,37 @@ internal static class MaintenanceChecks
                 RenewAdvice);
         }
         // Group by certificate, so that a shared root is reported once instead of for each member.
-        foreach (IGrouping<CertificateFacts, MemberFacts> holders in facts.Answers
+        foreach (IGrouping<CertificateFacts, MemberFacts> membersWithCertificate in facts.Answers
             .SelectMany(static response => response.Certificates, static (response, certificate) => (response, certificate))
             .Where(static pair => ExpiresSoon(pair.certificate, pair.response.Time))
             .GroupBy(static pair => pair.certificate, static pair => pair.response))
         {
-            CertificateFacts certificate = holders.Key;
-            string[] names = [.. holders.Select(response => facts.NameOf(response.Id))];
-            TimeSpan remaining = certificate.NotAfter - holders.Max(static response => response.Time);
+            CertificateFacts certificate = membersWithCertificate.Key;
+            string[] memberNames = [.. membersWithCertificate.Select(response => facts.NameOf(response.Id))];
+            TimeSpan timeUntilExpiry = certificate.NotAfter - membersWithCertificate.Max(static response => response.Time);
             string expiryDate = certificate.NotAfter.UtcDateTime.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture);
-            string expiryText = remaining > TimeSpan.Zero
-                ? $"expires in {FormatDuration(remaining)}, at {expiryDate} UTC"
+            string expiryText = timeUntilExpiry > TimeSpan.Zero
+                ? $"expires in {FormatDuration(timeUntilExpiry)}, at {expiryDate} UTC"
                 : $"expired at {expiryDate} UTC: new connections are refused";
             yield return new Finding(
-                CheckNames.Certificate, remaining <= TimeSpan.Zero, names,
-                $"The certificate '{certificate.Subject}' of {FormatMembers(names)}, for {certificate.Purpose}, {expiryText}.", RenewAdvice);
+                CheckNames.Certificate, timeUntilExpiry <= TimeSpan.Zero, memberNames,
+                $"The certificate '{certificate.Subject}' of {FormatMembers(memberNames)}, for {certificate.Purpose}, {expiryText}.", RenewAdvice);
         }
     }
 
     // Warn only in the last fifth of the lifetime. Short-lived certificates are usually renewed automatically with a third of it left.
     private static bool ExpiresSoon(CertificateFacts certificate, DateTimeOffset now)
     {
-        TimeSpan remaining = certificate.NotAfter - now;
-        return remaining < WarningPeriodMax && remaining < (certificate.NotAfter - certificate.NotBefore) / 5;
+        TimeSpan timeUntilExpiry = certificate.NotAfter - now;
+        return timeUntilExpiry < WarningPeriodMax && timeUntilExpiry < (certificate.NotAfter - certificate.NotBefore) / 5;
     }
 
     private static IEnumerable<Finding> CheckBackups(ClusterFacts facts)
     {
         if (facts.FindBackup() is not { } backup || backup is { IsOverdue: false, Failure: null })
             yield break;
-        string lastBackupText = backup.AgeSeconds is { } age
-            ? $"The last good backup is {FormatDuration(TimeSpan.FromSeconds(age))} old."
+        string lastBackupText = backup.AgeSeconds is { } ageSeconds
+            ? $"The last good backup is {FormatDuration(TimeSpan.FromSeconds(ageSeconds))} old."
             : "There is no good backup.";
         yield return new Finding(
             CheckNames.Backup, backup.IsOverdue, [], backup.Failure is null

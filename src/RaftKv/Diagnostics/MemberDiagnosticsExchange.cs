@@ -20,20 +20,21 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
 
     private readonly ConcurrentDictionary<long, QueryRound> _rounds = new();
     private readonly Lock _lock = new();
-    private readonly HashSet<(NodeId Requester, long Number)> _inFlight = [];
+    private readonly HashSet<(NodeId Requester, long Number)> _requestsInFlight = [];
     private bool _isHashing;
 
     /// <summary>Repeats a request until all expected members have responded, or the timeout expires.</summary>
     /// <param name="members">The members to query, which may include this one.</param>
-    /// <param name="expected">The subset of members to wait for.</param>
+    /// <param name="expectedMembers">The subset of members to wait for.</param>
     /// <param name="hashRevision">See <see cref="DiagnosticsDatagram.HashRevision"/>.</param>
     /// <param name="timeout">The timeout.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<List<MemberFacts>> QueryAsync(
-        IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expected, long hashRevision, TimeSpan timeout, CancellationToken cancellationToken)
+        IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expectedMembers, long hashRevision, TimeSpan timeout,
+        CancellationToken cancellationToken)
     {
         DiagnosticsDatagram request = new(node.DrawNumber(), hashRevision, null);
-        QueryRound round = _rounds[request.RequestId] = new QueryRound(expected);
+        QueryRound round = _rounds[request.RequestId] = new QueryRound(expectedMembers);
         // The timeout counts retries instead of elapsed time, so that a pause of this process does not use it up.
         long retriesLeft = (long)(timeout / RetryInterval);
         try
@@ -84,7 +85,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
         if (response.Facts!.Id != from.Value || !_rounds.TryGetValue(response.RequestId, out QueryRound? round))
             return;
         round.Responses[from] = response.Facts;
-        if (round.Expected.All(round.Responses.ContainsKey))
+        if (round.ExpectedMembers.All(round.Responses.ContainsKey))
             round.Completion.TrySetResult();
     }
 
@@ -94,8 +95,8 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
         bool needsHash = request.HashRevision > 0;
         lock (_lock)
         {
-            if (node.Status.StopReason is not null || _inFlight.Count == ConcurrentRequestsMax || (needsHash && _isHashing)
-                || !_inFlight.Add((requester, request.RequestId)))
+            if (node.Status.StopReason is not null || _requestsInFlight.Count == ConcurrentRequestsMax || (needsHash && _isHashing)
+                || !_requestsInFlight.Add((requester, request.RequestId)))
                 return;
             _isHashing |= needsHash;
         }
@@ -107,7 +108,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
         DiagnosticsDatagram response = request with { Facts = collectFacts(request.HashRevision) };
         lock (_lock)
         {
-            _inFlight.Remove((requester, request.RequestId));
+            _requestsInFlight.Remove((requester, request.RequestId));
             _isHashing &= request.HashRevision <= 0;
         }
         if (requester == node.Status.NodeId)
@@ -116,7 +117,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
             node.SendDatagram(requester, datagram);
     }
 
-    private sealed record QueryRound(IReadOnlyList<NodeId> Expected)
+    private sealed record QueryRound(IReadOnlyList<NodeId> ExpectedMembers)
     {
         public ConcurrentDictionary<NodeId, MemberFacts> Responses { get; } = new();
 

@@ -21,12 +21,12 @@ internal sealed class MemberInspector(
     Action<MemberFacts> addFacts, Func<BackupStatus?> getBackupStatus)
 {
     /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
-    public const int ItemsMax = 256;
+    public const int ListedItemsMax = 256;
 
-    private readonly DiskUsageMeter _usage = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
+    private readonly DiskUsageMeter _diskUsageMeter = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
 
     /// <summary>Additional certificates to monitor, by purpose. The certificates for connections between members are always monitored.</summary>
-    public ConcurrentDictionary<string, Func<X509Certificate2Collection>> Certificates { get; } = new();
+    public ConcurrentDictionary<string, Func<X509Certificate2Collection>> CertificateSourcesByPurpose { get; } = new();
 
     /// <summary>Returns the facts that are available without reading any file.</summary>
     public MemberFacts InspectInMemory()
@@ -59,11 +59,11 @@ internal sealed class MemberInspector(
             IsRebuilding = status.IsRebuilding,
             IsRepairing = status.IsRepairing,
             Health = status.Health is { } health
-                ? new HealthFacts(health.FailuresTolerated, [.. health.Absent.Take(ItemsMax).Select(static id => id.Value)], health.Activity)
+                ? new HealthFacts(health.FailuresTolerated, [.. health.Absent.Take(ListedItemsMax).Select(static id => id.Value)], health.Activity)
                 : null,
             Peers =
             [
-                .. node.Members.List().Where(static member => member is { Match: not null, Lag: not null }).Take(ItemsMax)
+                .. node.Members.List().Where(static member => member is { Match: not null, Lag: not null }).Take(ListedItemsMax)
                     .Select(static member => new PeerFacts(member.NodeId.Value, member.Match!.Value.Value, member.Lag!.Value)),
             ],
             Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
@@ -77,7 +77,7 @@ internal sealed class MemberInspector(
     public MemberFacts Inspect(long hashRevision)
     {
         MemberFacts facts = InspectInMemory();
-        (facts.DirectoryBytes, facts.FreeBytes) = _usage.Measure();
+        (facts.DirectoryBytes, facts.FreeBytes) = _diskUsageMeter.Measure();
         AddCertificates(facts);
         if (getBackupStatus() is { } backup)
             facts.Backup = new(backup.IsOverdue, backup.LastGood is null ? null : backup.Age.TotalSeconds, backup.Revision, backup.Failure);
@@ -90,9 +90,10 @@ internal sealed class MemberInspector(
     {
         try
         {
-            long memory = options.DivideMemory().AnswerBytes;
+            long memoryBytes = options.DivideMemory().AnswerBytes;
             facts.Hash = reader.Read(snapshot =>
-                snapshot.TryHash(revision, Machine.TransientValueRuleRecords.Read(snapshot), memory, out uint hash) == Storage.Mvcc.RevisionStatus.Ok
+                snapshot.TryHash(
+                    revision, Machine.TransientValueRuleRecords.Read(snapshot), memoryBytes, out uint hash) == Storage.Mvcc.RevisionStatus.Ok
                     ? new HashFacts(snapshot.CompactedRevision, revision, hash)
                     : null);
         }
@@ -106,22 +107,23 @@ internal sealed class MemberInspector(
     [SuppressMessage("Design", "CA1031", Justification = "The sources are the application's code, and what they throw is a fact.")]
     private void AddCertificates(MemberFacts facts)
     {
-        List<CertificateFacts> found = [];
+        List<CertificateFacts> certificateFacts = [];
         try
         {
-            if (options.Certificates is { } source)
+            if (options.Certificates is { } certificateSource)
             {
-                found.AddRange(
-                    ChainOf(source.Current()).Concat(ChainOf(source.CurrentForDialing())).Select(certificate => Describe("members", certificate)));
+                certificateFacts.AddRange(
+                    ChainOf(certificateSource.Current()).Concat(ChainOf(certificateSource.CurrentForDialing())).Select(
+                        certificate => Describe("members", certificate)));
             }
-            foreach ((string purpose, Func<X509Certificate2Collection> getCertificates) in Certificates)
-                found.AddRange(getCertificates().Select(certificate => Describe(purpose, certificate)));
+            foreach ((string purpose, Func<X509Certificate2Collection> getCertificates) in CertificateSourcesByPurpose)
+                certificateFacts.AddRange(getCertificates().Select(certificate => Describe(purpose, certificate)));
         }
         catch (Exception e)
         {
             facts.CertificateFailure = e.Message;
         }
-        facts.Certificates = [.. found.Distinct().OrderBy(static certificate => certificate.NotAfter).Take(16)];
+        facts.Certificates = [.. certificateFacts.Distinct().OrderBy(static certificate => certificate.NotAfter).Take(16)];
     }
 
     // Includes only the root of this member's own chain, because an old root may stay trusted for a while after a renewal.

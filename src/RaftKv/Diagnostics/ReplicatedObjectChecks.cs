@@ -6,7 +6,7 @@ namespace RaftKv.Diagnostics;
 internal static class ReplicatedObjectChecks
 {
     public static IEnumerable<Finding> Run(ClusterFacts facts) =>
-        from replica in Replicas(facts)
+        from replica in ListObjectReplicas(facts)
         where (replica.Facts.Fault ?? replica.Facts.Warning) is not null
         group replica.Member by (replica.Facts.Name, IsFault: replica.Facts.Fault is not null, Text: replica.Facts.Fault ?? replica.Facts.Warning)
         into replicas
@@ -18,7 +18,7 @@ internal static class ReplicatedObjectChecks
 
     /// <summary>One line for each object.</summary>
     public static IEnumerable<string> Summarize(ClusterFacts facts) =>
-        from replica in Replicas(facts)
+        from replica in ListObjectReplicas(facts)
         group replica.Facts by replica.Facts.Name into replicas
         let newest = replicas.MaxBy(static entry => (entry.SnapshotRevision, entry.Version))!
         select $"Object {replicas.Key}: {FormatCount(replicas.Count(), "replica")}, version {newest.Version}, " + (newest.SnapshotRevision == 0
@@ -26,10 +26,10 @@ internal static class ReplicatedObjectChecks
             : $"snapshot of {FormatSize(newest.SnapshotBytes)} at revision {newest.SnapshotRevision}.");
 
     /// <summary>All replicas that the members have listed, by the object's name.</summary>
-    public static IEnumerable<(string Member, ObjectFacts Facts)> Replicas(ClusterFacts facts) => facts.Answers
+    public static IEnumerable<(string Member, ObjectFacts Facts)> ListObjectReplicas(ClusterFacts facts) => facts.Answers
         .SelectMany(report => report.Objects.Select(replica => (facts.NameOf(report.Id), Facts: replica)))
         .OrderBy(static replica => replica.Facts.Name, StringComparer.Ordinal);
 
     /// <summary>Returns the number of replicas that did not fit in the members' responses. Healthy replicas are omitted first.</summary>
-    public static int CountUnlisted(ClusterFacts facts) => facts.Answers.Sum(static report => report.ObjectCount - report.Objects.Count);
+    public static int CountUnlistedObjects(ClusterFacts facts) => facts.Answers.Sum(static report => report.ObjectCount - report.Objects.Count);
 }

@@ -44,12 +44,12 @@ internal static class StorageChecks
     // All members have the same alarms, unless one is behind.
     private static IEnumerable<Finding> CheckAlarms(ClusterFacts facts)
     {
-        foreach (IGrouping<string, AlarmFacts> alarms in MostUpToDate(facts)?.Alarms.GroupBy(static alarm => alarm.Kind) ?? [])
+        foreach (IGrouping<string, AlarmFacts> alarms in FindMostUpToDateMember(facts)?.Alarms.GroupBy(static alarm => alarm.Kind) ?? [])
         {
             string clearAdvice = alarms.All(static alarm => alarm.EndsByItself)
                 ? "The alarm then clears automatically."
                 : "Then run `raftkv disarm`.";
-            (string reason, string step) = alarms.Key switch
+            (string reason, string nextStep) = alarms.Key switch
             {
                 "NoSpace" => ("the store has reached its quota", $"To free space, {FreeSpaceAdvice}; or {RaiseQuotaAdvice}."),
                 "Corrupt" => ("the members hold different states, and no majority agrees", "Use the leader's log to decide which state is "
@@ -58,26 +58,27 @@ internal static class StorageChecks
             };
             yield return new Finding(
                 CheckNames.Alarm, IsCritical: true, [], $"The alarm {alarms.Key} is active, so puts are rejected: {reason}.",
-                $"{step} {clearAdvice}");
+                $"{nextStep} {clearAdvice}");
         }
     }
 
     private static IEnumerable<Finding> CheckGrowth(ClusterFacts facts)
     {
-        MemberFacts? fullest = facts.Answers.Where(static report => report.QuotaBytes > 0 && report.StoreBytesUsed >= report.QuotaBytes / 5 * 4)
+        MemberFacts? fullestMember = facts.Answers.Where(static report => report.QuotaBytes > 0 && report.StoreBytesUsed >= report.QuotaBytes / 5 * 4)
             .MaxBy(static report => (double)report.StoreBytesUsed / report.QuotaBytes);
-        if (fullest is not null && MostUpToDate(facts)!.Alarms.All(static alarm => alarm.Kind != "NoSpace"))
+        if (fullestMember is not null && FindMostUpToDateMember(facts)!.Alarms.All(static alarm => alarm.Kind != "NoSpace"))
         {
             yield return new Finding(
                 CheckNames.Space, IsCritical: false, [],
-                $"The store uses {FormatSize(fullest.StoreBytesUsed)}. Puts are rejected when it reaches {FormatSize(fullest.QuotaBytes)}.",
+                $"The store uses {FormatSize(fullestMember.StoreBytesUsed)}. "
+                    + $"Puts are rejected when it reaches {FormatSize(fullestMember.QuotaBytes)}.",
                 $"To free space, {FreeSpaceAdvice}; or {RaiseQuotaAdvice}.");
         }
-        if (facts.Answers.FirstOrDefault(static report => report.HistoryWarning is not null) is { } bloated)
+        if (facts.Answers.FirstOrDefault(static report => report.HistoryWarning is not null) is { } memberWithLargeHistory)
         {
             yield return new Finding(
                 CheckNames.History, IsCritical: false, [],
-                $"Most of the store's {FormatSize(bloated.StoreBytesUsed)} are old revisions, and no retention is configured.",
+                $"Most of the store's {FormatSize(memberWithLargeHistory.StoreBytesUsed)} are old revisions, and no retention is configured.",
                 "Set `HistoryBytesMax` (server: `--auto-compaction-retention`). `raftkv compact` removes them once.");
         }
     }
@@ -97,34 +98,35 @@ internal static class StorageChecks
                     "Wait for the rebuild. If it happens again, check the memory and the disk of its machine.");
         }
         // Compare only hashes over the same revisions. A compaction legitimately changes the hash.
-        foreach (IGrouping<(long, long Revision), MemberFacts> comparable in facts.Answers.Where(static report => report.Hash is not null)
+        foreach (IGrouping<(long, long Revision), MemberFacts> comparableReports in facts.Answers.Where(static report => report.Hash is not null)
             .GroupBy(static report => (report.Hash!.CompactedRevision, report.Hash.Revision)))
         {
-            string[][] groups =
+            string[][] memberNamesByHash =
             [
-                .. comparable.GroupBy(static report => report.Hash!.Value, report => facts.NameOf(report.Id))
+                .. comparableReports.GroupBy(static report => report.Hash!.Value, report => facts.NameOf(report.Id))
                     .Select(static group => group.ToArray()).OrderByDescending(static group => group.Length),
             ];
-            if (groups.Length > 1)
-                yield return HashMismatch(groups, comparable.Key.Revision);
+            if (memberNamesByHash.Length > 1)
+                yield return HashMismatchFinding(memberNamesByHash, comparableReports.Key.Revision);
         }
     }
 
-    private static Finding HashMismatch(string[][] groups, long revision)
+    private static Finding HashMismatchFinding(string[][] memberNamesByHash, long revision)
     {
-        string[] others = [.. groups.Skip(1).SelectMany(static group => group)];
-        return groups[0].Length > others.Length
+        string[] differingMemberNames = [.. memberNamesByHash.Skip(1).SelectMany(static group => group)];
+        return memberNamesByHash[0].Length > differingMemberNames.Length
             ? new Finding(
-                CheckNames.Hash, IsCritical: true, others,
-                $"Up to revision {FormatNumber(revision)} the history of {FormatMembers(others)} differs from that of {FormatMembers(groups[0])}.",
-                $"Members repair this automatically unless `AttestationInterval` is zero. If it persists, stop {FormatMembers(others)}, check "
-                + "memory and disk, and restart with an empty directory.")
+                CheckNames.Hash, IsCritical: true, differingMemberNames,
+                $"Up to revision {FormatNumber(revision)} the history of {FormatMembers(differingMemberNames)} differs from that of "
+                    + $"{FormatMembers(memberNamesByHash[0])}.",
+                $"Members repair this automatically unless `AttestationInterval` is zero. If it persists, "
+                + $"stop {FormatMembers(differingMemberNames)}, check memory and disk, and restart with an empty directory.")
             : new Finding(
-                CheckNames.Hash, IsCritical: true, [.. groups[0], .. others],
-                $"Up to revision {FormatNumber(revision)} {FormatMembers([.. groups[0], .. others])} hold different histories, and no majority "
-                + "agrees.",
+                CheckNames.Hash, IsCritical: true, [.. memberNamesByHash[0], .. differingMemberNames],
+                $"Up to revision {FormatNumber(revision)} {FormatMembers([.. memberNamesByHash[0], .. differingMemberNames])} hold "
+                + "different histories, and no majority agrees.",
                 "Back up each with `raftkv snapshot save`, decide which is correct, and restart the others with empty directories.");
     }
 
-    private static MemberFacts? MostUpToDate(ClusterFacts facts) => facts.Answers.MaxBy(static report => report.Applied);
+    private static MemberFacts? FindMostUpToDateMember(ClusterFacts facts) => facts.Answers.MaxBy(static report => report.Applied);
 }

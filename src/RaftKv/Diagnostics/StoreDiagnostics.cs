@@ -50,10 +50,10 @@ public sealed class StoreDiagnostics
             NodeId[] targets =
             [
                 .. members.OrderBy(static member => !member.Votes).Select(static member => new NodeId(member.Id)).Prepend(status.NodeId).Distinct()
-                    .Take(MemberInspector.ItemsMax),
+                    .Take(MemberInspector.ListedItemsMax),
             ];
-            NodeId[] expected = [.. targets.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
-            reports = await Exchange.QueryAsync(targets, expected, 0, QueryTimeout, cancellationToken).InPlace();
+            NodeId[] expectedMembers = [.. targets.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
+            reports = await Exchange.QueryAsync(targets, expectedMembers, 0, QueryTimeout, cancellationToken).InPlace();
             if (withHashes)
                 await AddHashesAsync(reports, cancellationToken).InPlace();
         }
@@ -66,7 +66,7 @@ public sealed class StoreDiagnostics
             Members = members,
             Answers = reports,
         };
-        return JsonSerializer.Serialize(facts, FactsJson.Default.ClusterFacts);
+        return JsonSerializer.Serialize(facts, DiagnosticsJsonContext.Default.ClusterFacts);
     }
 
     /// <summary>Adds certificates to monitor for expiry, in addition to <see cref="KeyValueStoreOptions.Certificates"/>.</summary>
@@ -76,7 +76,7 @@ public sealed class StoreDiagnostics
     {
         ArgumentException.ThrowIfNullOrEmpty(purpose);
         ArgumentNullException.ThrowIfNull(current);
-        _inspector.Certificates[purpose] = current;
+        _inspector.CertificateSourcesByPurpose[purpose] = current;
     }
 
     /// <summary>Returns the member's name, if it has one, and its ID, as <c>raftkv status</c> lists them.</summary>
@@ -85,16 +85,16 @@ public sealed class StoreDiagnostics
     // Hashes at the newest revision that all members have. Skips members that lag behind another member's compacted revision.
     private async Task AddHashesAsync(List<MemberFacts> reports, CancellationToken cancellationToken)
     {
-        long compacted = reports.Select(static report => report.CompactedRevision).DefaultIfEmpty().Max();
-        MemberFacts[] eligible = [.. reports.Where(report => report.Revision >= Math.Max(1, compacted) && !report.IsRebuilding)];
-        if (eligible.Length == 0)
+        long compactedRevision = reports.Select(static report => report.CompactedRevision).DefaultIfEmpty().Max();
+        MemberFacts[] eligibleReports = [.. reports.Where(report => report.Revision >= Math.Max(1, compactedRevision) && !report.IsRebuilding)];
+        if (eligibleReports.Length == 0)
             return;
-        NodeId[] targets = [.. eligible.Select(static report => new NodeId(report.Id))];
-        long revision = eligible.Min(static report => report.Revision);
-        foreach (MemberFacts hashed in await Exchange.QueryAsync(targets, targets, revision, HashTimeout, cancellationToken).InPlace())
+        NodeId[] targets = [.. eligibleReports.Select(static report => new NodeId(report.Id))];
+        long revision = eligibleReports.Min(static report => report.Revision);
+        foreach (MemberFacts hashReport in await Exchange.QueryAsync(targets, targets, revision, HashTimeout, cancellationToken).InPlace())
         {
-            if (reports.Find(report => report.Id == hashed.Id) is { } first)
-                (first.Hash, first.Damage) = (hashed.Hash, hashed.Damage);
+            if (reports.Find(report => report.Id == hashReport.Id) is { } originalReport)
+                (originalReport.Hash, originalReport.Damage) = (hashReport.Hash, hashReport.Damage);
         }
     }
 }

@@ -24,7 +24,7 @@ internal sealed class BackupKey
     /// <summary>Identifies the key in files and messages without revealing it. It is never 0, which means "not encrypted".</summary>
     public long Id { get; }
 
-    public static string Describe(long id) => id.ToString("x16", CultureInfo.InvariantCulture);
+    public static string FormatId(long id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>
     /// Creates the cipher of one file. Its key depends on the name and the salt, so renamed files and parts of other files are rejected.

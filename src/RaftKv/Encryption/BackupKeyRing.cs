@@ -5,7 +5,7 @@ namespace RaftKv.Encryption;
 /// <summary>The key that encrypts new backups, and all keys that may decrypt existing ones.</summary>
 internal sealed class BackupKeyRing
 {
-    private const int LengthMin = 32;
+    private const int KeyLengthMin = 32;
 
     private readonly BackupKey[] _keys;
 
@@ -35,7 +35,8 @@ internal sealed class BackupKeyRing
         _ when SecretRedactor.IsPath(key) =>
             $"{setting} looks like the path of a file, but must be the key itself. An application reads the file with "
             + "File.ReadAllText(path) or AddKeyPerFile, and raftkv takes the path as --backup-encryption-key-file.",
-        _ when key.Trim().Length < LengthMin => $"{setting} must have {LengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
+        _ when key.Trim().Length < KeyLengthMin =>
+            $"{setting} must have {KeyLengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
         _ when PlaceholderSecretDetector.IsPlaceholder(key) =>
             $"{setting} looks like a placeholder. Check that the variable was expanded, or generate a key with 'openssl rand -hex 32'.",
         _ => null,
@@ -46,11 +47,11 @@ internal sealed class BackupKeyRing
     /// <summary>Whether these keys can read a file with the given key ID.</summary>
     public bool CanRead(long id) => id == 0 || Find(id) is not null;
 
-    public BackupKeyRing Union(BackupKeyRing others) =>
-        new(Current ?? others.Current, [.. _keys.Concat(others._keys).DistinctBy(static key => key.Id)]);
+    public BackupKeyRing Union(BackupKeyRing otherRing) =>
+        new(Current ?? otherRing.Current, [.. _keys.Concat(otherRing._keys).DistinctBy(static key => key.Id)]);
 
     /// <summary>Describes a key that is not among these, in a phrase that follows "is encrypted with".</summary>
-    public string DescribeMissing(long id) => $"key {BackupKey.Describe(id)}, but " + (IsEmpty
+    public string DescribeMissingKey(long id) => $"key {BackupKey.FormatId(id)}, but " + (IsEmpty
         ? "no backup encryption key is set"
-        : $"the backup encryption key is {string.Join(" or ", _keys.Select(static key => BackupKey.Describe(key.Id)))}");
+        : $"the backup encryption key is {string.Join(" or ", _keys.Select(static key => BackupKey.FormatId(key.Id)))}");
 }

@@ -13,7 +13,7 @@ internal sealed class DecryptingStream : SequentialStream
     private readonly Stream _file;
     private readonly AesGcm? _cipher;
     private readonly byte[] _buffer = new byte[HeaderBytes];
-    private ReadOnlyMemory<byte> _unread;
+    private ReadOnlyMemory<byte> _unreadPlaintext;
     private long _offset;
     private long _partNumber;
     private bool _hasEnded;
@@ -27,14 +27,14 @@ internal sealed class DecryptingStream : SequentialStream
     public DecryptingStream(Stream file, string name, BackupKeyRing keys, string? displayName = null)
     {
         _file = file;
-        int read = file.ReadAtLeast(_buffer.AsSpan(0, KeyIdOffset), KeyIdOffset, throwOnEndOfStream: false);
-        if (!_buffer.AsSpan(0, read).SequenceEqual(Magic))
+        int bytesRead = file.ReadAtLeast(_buffer.AsSpan(0, KeyIdOffset), KeyIdOffset, throwOnEndOfStream: false);
+        if (!_buffer.AsSpan(0, bytesRead).SequenceEqual(Magic))
         {
-            _unread = _buffer.AsMemory(0, read);
+            _unreadPlaintext = _buffer.AsMemory(0, bytesRead);
             return;
         }
-        _offset = read;
-        Fill(_buffer.AsSpan(KeyIdOffset));
+        _offset = bytesRead;
+        FillFromFile(_buffer.AsSpan(KeyIdOffset));
         // Without the checksum, a damaged key ID would be reported as a wrong key.
         if (Crc32C.Compute(_buffer.AsSpan(..ChecksumOffset)) != BinaryPrimitives.ReadUInt32LittleEndian(_buffer.AsSpan(ChecksumOffset)))
             throw new InvalidDataException("its encryption header is damaged");
@@ -49,13 +49,13 @@ internal sealed class DecryptingStream : SequentialStream
 
     public override int Read(Span<byte> buffer)
     {
-        if (_unread.IsEmpty && _cipher is null)
+        if (_unreadPlaintext.IsEmpty && _cipher is null)
             return _file.Read(buffer);
-        if (_unread.IsEmpty && !_hasEnded)
+        if (_unreadPlaintext.IsEmpty && !_hasEnded)
             DecryptPart(_cipher!);
-        int count = Math.Min(buffer.Length, _unread.Length);
-        _unread.Span[..count].CopyTo(buffer);
-        _unread = _unread[count..];
+        int count = Math.Min(buffer.Length, _unreadPlaintext.Length);
+        _unreadPlaintext.Span[..count].CopyTo(buffer);
+        _unreadPlaintext = _unreadPlaintext[count..];
         return count;
     }
 
@@ -74,46 +74,48 @@ internal sealed class DecryptingStream : SequentialStream
     }
 
     private RaftKvException MissingKeyError(string displayName, BackupKeyRing keys) => new(
-        $"{displayName} is encrypted with {keys.DescribeMissing(KeyId)}. Set the key that encrypted the file as BackupEncryptionKey or "
+        $"{displayName} is encrypted with {keys.DescribeMissingKey(KeyId)}. Set the key that encrypted the file as BackupEncryptionKey or "
         + "PreviousBackupEncryptionKey (--backup-encryption-key-file, --previous-backup-encryption-key-file).",
         WriteOutcome.NotApplied)
     { Error = RaftKvError.Storage };
 
     private void DecryptPart(AesGcm cipher)
     {
-        long start = _offset;
+        long partOffset = _offset;
         Span<byte> scratch = stackalloc byte[NonceBytes];
-        Fill(scratch[..LengthBytes]);
+        FillFromFile(scratch[..LengthBytes]);
         int length = BinaryPrimitives.ReadInt32LittleEndian(scratch);
         if (length is < 0 or > PartBytes)
-            throw new InvalidDataException($"it is damaged at byte {start}");
-        Fill(_buffer.AsSpan(0, length + TagBytes));
-        bool isLast = length < PartBytes;
+            throw new InvalidDataException($"it is damaged at byte {partOffset}");
+        FillFromFile(_buffer.AsSpan(0, length + TagBytes));
+        bool isLastPart = length < PartBytes;
         try
         {
             cipher.Decrypt(
-                WriteNonce(scratch, _partNumber++, isLast), _buffer.AsSpan(0, length), _buffer.AsSpan(length, TagBytes), _buffer.AsSpan(0, length));
+                WriteNonce(scratch, _partNumber++, isLastPart), _buffer.AsSpan(0, length), _buffer.AsSpan(length, TagBytes),
+                _buffer.AsSpan(0, length));
         }
         catch (AuthenticationTagMismatchException mismatch)
         {
             throw new InvalidDataException(
-                $"its encrypted part at byte {start} is damaged, out of order or from another file{(_partNumber == 1 ? ", or it was renamed" : "")}",
+                $"its encrypted part at byte {partOffset} is damaged, out of order or from another "
+                    + $"file{(_partNumber == 1 ? ", or it was renamed" : "")}",
                 mismatch);
         }
-        if (isLast)
+        if (isLastPart)
         {
-            Fill(scratch[..EndMarker.Length]);
+            FillFromFile(scratch[..EndMarker.Length]);
             if (!scratch.StartsWith(EndMarker) || _file.Read(scratch) > 0)
                 throw new InvalidDataException($"it is damaged at byte {_offset - EndMarker.Length}, where it should end");
         }
-        (_unread, _hasEnded) = (_buffer.AsMemory(0, length), isLast);
+        (_unreadPlaintext, _hasEnded) = (_buffer.AsMemory(0, length), isLastPart);
     }
 
-    private void Fill(Span<byte> bytes)
+    private void FillFromFile(Span<byte> bytes)
     {
-        int read = _file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        _offset += read;
-        if (read < bytes.Length)
+        int bytesRead = _file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+        _offset += bytesRead;
+        if (bytesRead < bytes.Length)
             throw new InvalidDataException($"it is cut off after {_offset} bytes");
     }
 }

@@ -27,9 +27,9 @@ internal static class EncryptedBackupFormat
     public static ReadOnlySpan<byte> EndMarker => "\0\0\0\0RKBK"u8;
 
     /// <summary>The nonce authenticates a part's position, and whether it is the last. No two files share a key, so nonces never repeat.</summary>
-    public static Span<byte> WriteNonce(Span<byte> nonce, long part, bool isLast)
+    public static Span<byte> WriteNonce(Span<byte> nonce, long partNumber, bool isLast)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(nonce, part);
+        BinaryPrimitives.WriteInt64LittleEndian(nonce, partNumber);
         BinaryPrimitives.WriteInt32LittleEndian(nonce[sizeof(long)..], isLast ? 1 : 0);
         return nonce;
     }

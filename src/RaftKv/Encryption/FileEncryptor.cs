@@ -8,7 +8,7 @@ namespace RaftKv.Encryption;
 internal sealed class FileEncryptor : IDisposable
 {
     private readonly AesGcm _cipher;
-    private readonly byte[] _part = new byte[LengthBytes + PartBytes + TagBytes];
+    private readonly byte[] _partBuffer = new byte[LengthBytes + PartBytes + TagBytes];
     private int _bufferedBytes;
     private long _partNumber;
 
@@ -32,8 +32,8 @@ internal sealed class FileEncryptor : IDisposable
 
         IEnumerable<ReadOnlyMemory<byte>> Chunks()
         {
-            using FileEncryptor file = new(key, name);
-            foreach (ReadOnlyMemory<byte> chunk in content.SelectMany(file.Add).Prepend(file.Header).Concat(file.Finish()))
+            using FileEncryptor encryptor = new(key, name);
+            foreach (ReadOnlyMemory<byte> chunk in content.SelectMany(encryptor.Add).Prepend(encryptor.Header).Concat(encryptor.Finish()))
                 yield return chunk;
         }
     }
@@ -44,7 +44,7 @@ internal sealed class FileEncryptor : IDisposable
         while (!content.IsEmpty)
         {
             int count = Math.Min(content.Length, PartBytes - _bufferedBytes);
-            content[..count].CopyTo(_part.AsMemory(LengthBytes + _bufferedBytes));
+            content[..count].CopyTo(_partBuffer.AsMemory(LengthBytes + _bufferedBytes));
             content = content[count..];
             _bufferedBytes += count;
             if (_bufferedBytes == PartBytes)
@@ -64,10 +64,10 @@ internal sealed class FileEncryptor : IDisposable
     private ReadOnlyMemory<byte> EncryptPart()
     {
         (int length, _bufferedBytes) = (_bufferedBytes, 0);
-        Span<byte> content = _part.AsSpan(LengthBytes, length);
-        BinaryPrimitives.WriteInt32LittleEndian(_part, length);
+        Span<byte> content = _partBuffer.AsSpan(LengthBytes, length);
+        BinaryPrimitives.WriteInt32LittleEndian(_partBuffer, length);
         Span<byte> nonce = WriteNonce(stackalloc byte[NonceBytes], _partNumber++, isLast: length < PartBytes);
-        _cipher.Encrypt(nonce, content, content, _part.AsSpan(LengthBytes + length, TagBytes));
-        return _part.AsMemory(0, LengthBytes + length + TagBytes);
+        _cipher.Encrypt(nonce, content, content, _partBuffer.AsSpan(LengthBytes + length, TagBytes));
+        return _partBuffer.AsMemory(0, LengthBytes + length + TagBytes);
     }
 }

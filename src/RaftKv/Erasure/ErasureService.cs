@@ -28,20 +28,21 @@ internal sealed class ErasureService(
         ArgumentOutOfRangeException.ThrowIfLessThan(effectiveTimeout, TimeSpan.Zero, nameof(timeout));
         await starter.RequestAsync(isForced, cancellationToken).InPlace();
         // Even with a short timeout, the history is compacted when the call returns, unless the backups hold the erasure up.
-        await WaitAsync(status => status.PendingReason is null || status.IsBlockedByBackup, starter.StartTimeout, cancellationToken).InPlace();
-        return await WaitAsync(static status => !status.IsRunning, effectiveTimeout, cancellationToken).InPlace();
+        await WaitForStatusAsync(
+            status => status.PendingReason is null || status.IsBlockedByBackup, starter.StartTimeout, cancellationToken).InPlace();
+        return await WaitForStatusAsync(static status => !status.IsRunning, effectiveTimeout, cancellationToken).InPlace();
     }
 
     /// <inheritdoc cref="KeyValueStore.GetErasureStatusAsync"/>
     public async Task<ErasureStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
-        await reader.BarrierAsync(cancellationToken).InPlace();
-        return ReadStatus() is { AreMembersChanging: false } stable
-            ? stable
-            : await WaitAsync(static status => !status.AreMembersChanging, MembershipChangeTimeout, cancellationToken).InPlace();
+        await reader.ReadBarrierAsync(cancellationToken).InPlace();
+        return ReadStatus() is { AreMembersChanging: false } stableStatus
+            ? stableStatus
+            : await WaitForStatusAsync(static status => !status.AreMembersChanging, MembershipChangeTimeout, cancellationToken).InPlace();
     }
 
-    private async Task<ErasureStatus> WaitAsync(Func<ErasureStatus, bool> isFinal, TimeSpan waitTimeout, CancellationToken cancellationToken)
+    private async Task<ErasureStatus> WaitForStatusAsync(Func<ErasureStatus, bool> isFinal, TimeSpan waitTimeout, CancellationToken cancellationToken)
     {
         ErasureStatus? status = null;
         await waiter.WaitAsync(() => (status = TryReadStatus() ?? status) is not null && isFinal(status), waitTimeout, cancellationToken).InPlace();

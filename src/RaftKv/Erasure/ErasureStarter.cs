@@ -41,10 +41,10 @@ internal sealed class ErasureStarter(
     /// <summary>How long an erasure can take to start while the backups work.</summary>
     public TimeSpan StartTimeout => ObjectSnapshotTimeout + (backups?.Timeout ?? TimeSpan.Zero);
 
-    private bool IsPending => !_isStopped && node.Status.StopReason is null && machine.Erasure.PendingRevision > 0;
+    private bool IsErasurePending => !_isStopped && node.Status.StopReason is null && machine.Erasure.PendingRevision > 0;
 
     // Before format 8, the leader may run a release that leaves this work to the caller's member.
-    private bool ShouldStartErasure => IsPending && (node.Status.LeadingTerm is not null
+    private bool ShouldStartErasure => IsErasurePending && (node.Status.LeadingTerm is not null
         || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth && Volatile.Read(ref _localRequestRevision) > machine.Erasure.Revision));
 
     /// <summary>Requests an erasure, and returns the request's revision.</summary>
@@ -57,8 +57,12 @@ internal sealed class ErasureStarter(
         machine.ErasureProgress.Notify();
         if (isForced)
         {
-            RecordChange forced = new() { Name = ForcedErasureRecordName, Value = KeyRange.Bytes(revision.ToString(CultureInfo.InvariantCulture)) };
-            await proposer.RunAsync(new ChangeRecordsCommand([forced]), cancellationToken).InPlace();
+            RecordChange forcedErasureChange = new()
+            {
+                Name = ForcedErasureRecordName,
+                Value = KeyRange.ToUtf8(revision.ToString(CultureInfo.InvariantCulture)),
+            };
+            await proposer.RunAsync(new ChangeRecordsCommand([forcedErasureChange]), cancellationToken).InPlace();
         }
         return revision;
     }
@@ -70,8 +74,8 @@ internal sealed class ErasureStarter(
             return false;
         BackupState state = BackupState.Read(view);
         // After a gap, the backups resume with a new full backup, so waiting for a failing target would save none of these revisions.
-        bool hasGap = state.LastChangeFile is null || state.LastChangeFile.Revision < view.CompactedRevision;
-        return (state.LastChangeFile?.Revision ?? 0) < revision && !(hasGap && state.Failure is not null);
+        bool hasBackupGap = state.LastChangeFile is null || state.LastChangeFile.Revision < view.CompactedRevision;
+        return (state.LastChangeFile?.Revision ?? 0) < revision && !(hasBackupGap && state.Failure is not null);
     }
 
     /// <summary>Starts the work if a request is pending. Does not block.</summary>
@@ -79,7 +83,7 @@ internal sealed class ErasureStarter(
     {
         lock (_lock)
         {
-            if (_isRunning || !IsPending)
+            if (_isRunning || !IsErasurePending)
                 return;
             _isRunning = true;
         }
@@ -89,7 +93,7 @@ internal sealed class ErasureStarter(
     public void Stop() => _isStopped = true;
 
     // The erasure compacts the forced request's revision, and so does a restore. The record then no longer applies.
-    private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.Record(KeyRange.Bytes(ForcedErasureRecordName))) is { } blob
+    private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.Record(KeyRange.ToUtf8(ForcedErasureRecordName))) is { } blob
         && long.TryParse(StoredRecordTable.Decode(ForcedErasureRecordName, blob).Value.Span, CultureInfo.InvariantCulture, out long revision)
         && revision > view.CompactedRevision;
 
@@ -100,7 +104,7 @@ internal sealed class ErasureStarter(
         {
             try
             {
-                await waiter.WaitAsync(() => ShouldStartErasure || !IsPending, Timeout.InfiniteTimeSpan).InPlace();
+                await waiter.WaitAsync(() => ShouldStartErasure || !IsErasurePending, Timeout.InfiniteTimeSpan).InPlace();
                 if (ShouldStartErasure)
                     await StartAsync().InPlace();
             }
@@ -117,41 +121,43 @@ internal sealed class ErasureStarter(
     private bool ShouldContinue()
     {
         lock (_lock)
-            return _isRunning = IsPending;
+            return _isRunning = IsErasurePending;
     }
 
     private async Task StartAsync()
     {
         // A new leader may not have applied its predecessor's last step yet.
         await node.ReadBarrierAsync().InPlace();
-        long calledAt = 0;
-        List<string> objects = [];
+        long requestRevision = 0;
+        List<string> unerasedObjects = [];
         await waiter.WaitAsync(
             () =>
-                !ShouldStartErasure || (objects = UnerasedObjectFinder.FindObjects(reader, calledAt = machine.UserErasureRequestRevision)).Count == 0,
+                !ShouldStartErasure
+                    || (unerasedObjects = UnerasedObjectFinder.FindObjects(reader, requestRevision = machine.UserErasureRequestRevision)).Count == 0,
             ObjectSnapshotTimeout).InPlace();
         // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
         if (ShouldStartErasure && UnerasedObjectFinder.HasObjects(reader))
-            await ProposeAsync(new EraseCommand(ErasureStep.Request, member: node.Status.NodeId.Value)).InPlace();
+            await ProposeAsync(new EraseCommand(ErasureStep.Request, memberId: node.Status.NodeId.Value)).InPlace();
         long revision = machine.Erasure.RequestedRevision;
         // The erasure would also count for a call that has arrived meanwhile, so the objects must be checked for that call first.
-        if (machine.UserErasureRequestRevision != calledAt || !await WaitForBackupAsync(revision).InPlace())
+        if (machine.UserErasureRequestRevision != requestRevision || !await WaitForBackupAsync(revision).InPlace())
             return;
-        await ProposeAsync(new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureTextCodec.Join(objects)))).InPlace();
+        await ProposeAsync(
+            new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureTextCodec.Join(unerasedObjects)))).InPlace();
     }
 
     // Returns false if another member has taken over.
     private async Task<bool> WaitForBackupAsync(long revision)
     {
-        bool isReady = false;
-        bool CanStopWaiting() => !ShouldStartErasure || (isReady = !reader.Read(view => AwaitsBackup(view, revision)));
+        bool isBackupReady = false;
+        bool CanStopWaiting() => !ShouldStartErasure || (isBackupReady = !reader.Read(view => AwaitsBackup(view, revision)));
         for (bool hasWarned = false; !await waiter.WaitAsync(CanStopWaiting, BackupRetryDelay).InPlace(); hasWarned = true)
         {
             if (!hasWarned)
                 ErasureLog.AwaitsBackup(logger, node.Status.NodeId, revision);
             backups!.RequestRound();
         }
-        return isReady;
+        return isBackupReady;
     }
 
     private async Task ProposeAsync(EraseCommand command) => StoreProposer.EnsureApplied(await proposer.ProposeOnceAsync(command).InPlace());

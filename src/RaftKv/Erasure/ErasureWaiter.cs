@@ -18,37 +18,37 @@ internal sealed class ErasureWaiter(IRaftNode node, ProgressSignal progress)
     /// <exception cref="RaftKvException">The member has stopped.</exception>
     public async Task<bool> WaitAsync(Func<bool> condition, TimeSpan timeout, CancellationToken cancellationToken = default)
     {
-        using CancellationTokenSource finished = new();
-        Task deadline = Task.Delay(timeout > TimeoutMax ? Timeout.InfiniteTimeSpan : timeout, _time, finished.Token);
-        Task statusChanged = Task.CompletedTask;
+        using CancellationTokenSource waitCancellation = new();
+        Task timeoutTask = Task.Delay(timeout > TimeoutMax ? Timeout.InfiniteTimeSpan : timeout, _time, waitCancellation.Token);
+        Task statusChangedTask = Task.CompletedTask;
         try
         {
             while (true)
             {
-                RaftNodeStatus known = node.Status;
-                if (known.StopReason is { } reason)
+                RaftNodeStatus knownStatus = node.Status;
+                if (knownStatus.StopReason is { } reason)
                     throw new RaftKvException(reason.Message, WriteOutcome.Unknown, null, reason) { Error = reason.Error };
                 await new ReadThreadAwaitable(node, cancellationToken);
-                Task progressed = progress.NextNotification;
+                Task progressTask = progress.NextNotification;
                 if (condition())
                     return true;
-                if (deadline.IsCompleted)
+                if (timeoutTask.IsCompleted)
                     return false;
-                if (statusChanged.IsCompleted)
-                    statusChanged = node.WaitForStatusAsync(status => HasChanged(known, status), finished.Token);
-                await Task.WhenAny(progressed, statusChanged, deadline).WaitAsync(cancellationToken).InPlace();
+                if (statusChangedTask.IsCompleted)
+                    statusChangedTask = node.WaitForStatusAsync(status => HasChanged(knownStatus, status), waitCancellation.Token);
+                await Task.WhenAny(progressTask, statusChangedTask, timeoutTask).WaitAsync(cancellationToken).InPlace();
             }
         }
         finally
         {
-            finished.Cancel();
+            waitCancellation.Cancel();
         }
     }
 
     // The applied index covers changes of keys, such as those of objects. The node publishes it once per tick, not after each batch.
-    private static bool HasChanged(RaftNodeStatus known, RaftNodeStatus status) => status.StopReason is not null
-        || status.Applied != known.Applied || status.ActiveFormat != known.ActiveFormat
-        || status.LeadingTerm != known.LeadingTerm || status.Raft.Leader != known.Raft.Leader
-        || status.Raft.ConfigurationIndex != known.Raft.ConfigurationIndex || status.Health != known.Health
-        || status.IsRebuilding != known.IsRebuilding || status.IsStateDisputed != known.IsStateDisputed;
+    private static bool HasChanged(RaftNodeStatus knownStatus, RaftNodeStatus status) => status.StopReason is not null
+        || status.Applied != knownStatus.Applied || status.ActiveFormat != knownStatus.ActiveFormat
+        || status.LeadingTerm != knownStatus.LeadingTerm || status.Raft.Leader != knownStatus.Raft.Leader
+        || status.Raft.ConfigurationIndex != knownStatus.Raft.ConfigurationIndex || status.Health != knownStatus.Health
+        || status.IsRebuilding != knownStatus.IsRebuilding || status.IsStateDisputed != knownStatus.IsStateDisputed;
 }

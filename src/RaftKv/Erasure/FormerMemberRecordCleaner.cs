@@ -10,7 +10,7 @@ namespace RaftKv.Erasure;
 internal sealed class FormerMemberRecordCleaner(IRaftNode node, StoreRecords records)
 {
     /// <summary>The most members that are recorded individually. Each rollout of pods without volumes adds some.</summary>
-    public const int CountMax = 1000;
+    public const int RecordCountMax = 1000;
 
     // This many deletions fit the smallest request limit.
     private const int DeletionBatchSize = 8;
@@ -35,13 +35,13 @@ internal sealed class FormerMemberRecordCleaner(IRaftNode node, StoreRecords rec
         try
         {
             RecordChange summaryRecord = FormerMemberRecords.CreateAddChange(NodeId.None, address: null);
-            IReadOnlyList<StoreRecord> all = await records.ListAsync(FormerMemberRecords.NamePrefix, serializable: true).InPlace();
-            string[] surplus = [.. all.Where(record => record.Name != summaryRecord.Name)
-                .OrderByDescending(static record => record.Version).Skip(CountMax).Select(static record => record.Name)];
-            if (surplus.Length == 0)
+            IReadOnlyList<StoreRecord> allRecords = await records.ListAsync(FormerMemberRecords.NamePrefix, serializable: true).InPlace();
+            string[] surplusRecordNames = [.. allRecords.Where(record => record.Name != summaryRecord.Name)
+                .OrderByDescending(static record => record.Version).Skip(RecordCountMax).Select(static record => record.Name)];
+            if (surplusRecordNames.Length == 0)
                 return;
             await records.ChangeAsync([summaryRecord]).InPlace();
-            await DeleteAsync(surplus, CancellationToken.None).InPlace();
+            await DeleteAsync(surplusRecordNames, CancellationToken.None).InPlace();
         }
         catch (RaftKvException)
         {

@@ -35,17 +35,17 @@ internal sealed class LocalFileEraser(
     private static readonly TimeSpan FollowerTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(2);
 
-    private readonly BlockingJobRunner _threads = new(node.Time);
-    private readonly ILogger _logger = StoreLog.Of(options);
+    private readonly BlockingJobRunner _jobRunner = new(node.Time);
+    private readonly ILogger _logger = StoreLog.CreateLogger(options);
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _lock = new();
     private bool _isRunning;
     private bool _hasWork;
-    private TimeSpan _rewriteTime;
+    private TimeSpan _rewriteDuration;
 
     private NodeId Self => node.Status.NodeId;
 
-    private TimeProvider Time => _threads.Scheduler;
+    private TimeProvider TimeProvider => _jobRunner.Scheduler;
 
     /// <summary>Starts the work if there is any. Does not block.</summary>
     public void Wake()
@@ -57,7 +57,7 @@ internal sealed class LocalFileEraser(
                 return;
             _isRunning = true;
         }
-        _ = _threads.Run(RunAsync);
+        _ = _jobRunner.Run(RunAsync);
     }
 
     /// <summary>Ends the work. Closing the state machine then waits for the step that is using its files.</summary>
@@ -70,9 +70,9 @@ internal sealed class LocalFileEraser(
         {
             while (TryTakeWork())
             {
-                if (await AttemptAsync(machine.Erasure.Revision).InPlace() is not { } pause)
+                if (await AttemptErasureAsync(machine.Erasure.Revision).InPlace() is not { } retryDelay)
                     continue;
-                await _threads.Pause(pause, _closing.Token);
+                await _jobRunner.Pause(retryDelay, _closing.Token);
                 lock (_lock)
                     _hasWork = true;
             }
@@ -93,7 +93,7 @@ internal sealed class LocalFileEraser(
     }
 
     // Returns the pause before the next attempt, or null if none is needed.
-    private async Task<TimeSpan?> AttemptAsync(long revision)
+    private async Task<TimeSpan?> AttemptErasureAsync(long revision)
     {
         try
         {
@@ -109,33 +109,33 @@ internal sealed class LocalFileEraser(
             _closing.Token.ThrowIfCancellationRequested();
             await ReportFailureAsync(revision, failure).InPlace();
             // A rewrite that keeps failing then takes at most a fifth of the time.
-            return FailureDelay + (4 * _rewriteTime);
+            return FailureDelay + (4 * _rewriteDuration);
         }
     }
 
     // Returns false while copies remain that only an operator can delete.
     private async Task<bool> EraseAsync(long revision)
     {
-        _rewriteTime = default;
+        _rewriteDuration = default;
         if (revision == 0)
             return true;
-        ILogEraser log = logEraser ?? throw new IOException("The node does not run the store's state machine directly.");
+        ILogEraser eraser = logEraser ?? throw new IOException("The node does not run the store's state machine directly.");
         ErasureReport? report = reader.Read(view => ErasureReport.Read(view, Self));
-        bool isLogErased = await _threads.Wait(log.HasErasedAsync(revision), _closing.Token);
+        bool isLogErased = await _jobRunner.Wait(eraser.HasErasedAsync(revision), _closing.Token);
         if (!isLogErased || machine.Store.ErasedRevision < revision || report is not { Step: ErasureStep.Done })
         {
             // A transfer that stays idle while this member applies its own report was abandoned.
             machine.SnapshotReceiver?.MarkIdle();
             if (!isLogErased)
-                await _threads.Wait(log.BeginAsync(revision), _closing.Token);
+                await _jobRunner.Wait(eraser.BeginAsync(revision), _closing.Token);
             await ReportAsync(revision, report = report is { Step: ErasureStep.Working } ? report : new(ErasureStep.Working, "")).InPlace();
             if (!isLogErased)
-                await EraseLogAsync(log, revision).InPlace();
+                await EraseLogAsync(eraser, revision).InPlace();
             if (machine.Store.ErasedRevision < revision)
                 await RewriteStoreAsync(revision).InPlace();
-            LogDeleted(machine.Rewriter!.DeleteCopies());
+            LogDeletedFiles(machine.Rewriter!.DeleteCopies());
         }
-        string[] remainingCopies = [.. (options.DescribeRollbackCopies?.Invoke() ?? []).Append(log.UnerasableDataDescription).OfType<string>()];
+        string[] remainingCopies = [.. (options.DescribeRollbackCopies?.Invoke() ?? []).Append(eraser.UnerasableDataDescription).OfType<string>()];
         ErasureReport doneReport = new(ErasureStep.Done, ErasureTextCodec.Join(remainingCopies));
         if (doneReport != report)
         {
@@ -147,21 +147,21 @@ internal sealed class LocalFileEraser(
         return remainingCopies.Length == 0;
     }
 
-    private async Task EraseLogAsync(ILogEraser log, long revision)
+    private async Task EraseLogAsync(ILogEraser eraser, long revision)
     {
         LogIndex lastIndex = machine.Applied.Index;
         bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < lastIndex);
         await WaitAtMostAsync(FollowerTimeout, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
-        await _threads.Wait(log.ReleaseAsync(lastIndex), _closing.Token);
-        for (long start = Time.GetTimestamp(); Time.GetElapsedTime(start) < StepTimeout;)
+        await _jobRunner.Wait(eraser.ReleaseEntriesAsync(lastIndex), _closing.Token);
+        for (long startedAt = TimeProvider.GetTimestamp(); TimeProvider.GetElapsedTime(startedAt) < StepTimeout;)
         {
             await WaitAtMostAsync(FailureDelay, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= lastIndex, token)).InPlace();
-            if (await _threads.Wait(log.TryFinishAsync(revision), _closing.Token) is { } damaged)
+            if (await _jobRunner.Wait(eraser.TryFinishAsync(revision), _closing.Token) is { } damagedFiles)
             {
-                LogDeleted(damaged);
+                LogDeletedFiles(damagedFiles);
                 return;
             }
-            await _threads.Pause(RetryDelay, _closing.Token);
+            await _jobRunner.Pause(RetryDelay, _closing.Token);
         }
         throw new IOException("The log's old entries are still needed, probably by another group of the host.");
     }
@@ -169,11 +169,11 @@ internal sealed class LocalFileEraser(
     private async Task RewriteStoreAsync(long revision)
     {
         StoreRewriter rewriter = machine.Rewriter!;
-        WorkThrottle throttle = new(Time, duration => _threads.Sleep(duration, _closing.Token), _threads.Scheduler.ProcessorCount);
-        long start = Time.GetTimestamp();
+        WorkThrottle throttle = new(TimeProvider, duration => _jobRunner.Sleep(duration, _closing.Token), _jobRunner.Scheduler.ProcessorCount);
+        long startedAt = TimeProvider.GetTimestamp();
         try
         {
-            rewriter.Copy(revision, throttle.ThrottleAfterStep);
+            rewriter.CopyStore(revision, throttle.ThrottleAfterStep);
             for (int round = 0; round == 0 || (rewriter.IsCopyBehind && round < CatchUpRoundsMax); round++)
             {
                 await YieldAsync();
@@ -182,25 +182,25 @@ internal sealed class LocalFileEraser(
             await YieldAsync();
             rewriter.SwitchToCopy();
             // A reader may be about to begin its transaction on the old file.
-            await WaitAtMostAsync(StepTimeout, machine.Readers.WaitUntilEmptyAsync).InPlace();
+            await WaitAtMostAsync(StepTimeout, machine.ReaderGate.WaitUntilEmptyAsync).InPlace();
         }
         finally
         {
-            _rewriteTime = Time.GetElapsedTime(start);
-            rewriter.End();
+            _rewriteDuration = TimeProvider.GetElapsedTime(startedAt);
+            rewriter.EndRewrite();
         }
         backups?.RequestRound();
     }
 
     // In a simulation, which has one thread, writes and crashes can happen between two steps only if the job pauses there.
-    private InPlaceAwait.Awaitable YieldAsync() => _threads.Pause(YieldPause, _closing.Token);
+    private InPlaceAwait.Awaitable YieldAsync() => _jobRunner.Pause(YieldPause, _closing.Token);
 
     private async Task WaitAtMostAsync(TimeSpan timeout, Func<CancellationToken, Task> wait)
     {
-        using CancellationTokenSource deadline = new(timeout, Time);
+        using CancellationTokenSource deadline = new(timeout, TimeProvider);
         try
         {
-            await _threads.Wait(wait(deadline.Token), _closing.Token);
+            await _jobRunner.Wait(wait(deadline.Token), _closing.Token);
         }
         catch (OperationCanceledException) when (!_closing.IsCancellationRequested)
         {
@@ -211,7 +211,7 @@ internal sealed class LocalFileEraser(
     private async Task ReportAsync(long revision, ErasureReport report)
     {
         EraseCommand command = new(report.Step, revision, Self.Value, Encoding.UTF8.GetBytes(report.Text));
-        StoreProposer.EnsureApplied(await _threads.Wait(proposer.ProposeOnceAsync(command)));
+        StoreProposer.EnsureApplied(await _jobRunner.Wait(proposer.ProposeOnceAsync(command)));
     }
 
     private async Task ReportFailureAsync(long revision, Exception failure)
@@ -227,9 +227,9 @@ internal sealed class LocalFileEraser(
         }
     }
 
-    private void LogDeleted(IReadOnlyList<string> damaged)
+    private void LogDeletedFiles(IReadOnlyList<string> damagedFiles)
     {
-        foreach (string file in damaged)
+        foreach (string file in damagedFiles)
             ErasureLog.DamagedDeleted(_logger, Self, file);
     }
 }

@@ -36,10 +36,10 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     public bool HasAgeOrRevisionLimit => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
 
     /// <summary>The limit according to the options alone, or 0 for none. The records may change it.</summary>
-    public long ConfiguredLimit => options.HistoryBytesMax ?? (_usesPeers ? DefaultLimit : 0);
+    public long ConfiguredLimitBytes => options.HistoryBytesMax ?? (_usesPeers ? DefaultLimitBytes : 0);
 
     /// <summary>The default limit, which leaves half of the quota for live data.</summary>
-    public long DefaultLimit => options.StoreBytesMax > 0 ? Math.Min(DefaultBytesMax, options.StoreBytesMax / 2) : DefaultBytesMax;
+    public long DefaultLimitBytes => options.StoreBytesMax > 0 ? Math.Min(DefaultBytesMax, options.StoreBytesMax / 2) : DefaultBytesMax;
 
     /// <summary>Whether this member has written <see cref="PendingRecordCommand"/>.</summary>
     public bool IsDecisionRecorded { get; set; }
@@ -61,12 +61,12 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
 
     /// <summary>Returns the limit, or 0 for none.</summary>
     /// <exception cref="RaftKvException">The store cannot be read.</exception>
-    public long ReadLimit()
+    public long ReadLimitBytes()
     {
         bool predatesPeers = UsesDefaultLimitForPeers
             && ((HasConfiguredMember && !HasRecord(RestoredRecordName)) || HasRecord(PredatesPeersRecordName));
-        long limit = predatesPeers ? 0 : ConfiguredLimit;
-        return limit == 0 && HasNoRetention && HasRecord(ObjectsLimitRecordName) ? DefaultLimit : limit;
+        long limitBytes = predatesPeers ? 0 : ConfiguredLimitBytes;
+        return limitBytes == 0 && HasNoRetention && HasRecord(ObjectsLimitRecordName) ? DefaultLimitBytes : limitBytes;
     }
 
     /// <summary>Whether the default limit applies. Nobody has asked for that history, so it is dropped before a write is rejected.</summary>
@@ -74,7 +74,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     {
         try
         {
-            return options.HistoryBytesMax is null && ReadLimit() > 0;
+            return options.HistoryBytesMax is null && ReadLimitBytes() > 0;
         }
         catch (RaftKvException)
         {
@@ -114,5 +114,5 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
         }
     }
 
-    private bool HasRecord(string record) => reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(record)))) is not null;
+    private bool HasRecord(string recordName) => reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.ToUtf8(recordName)))) is not null;
 }

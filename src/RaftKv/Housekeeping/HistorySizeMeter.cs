@@ -17,7 +17,7 @@ internal sealed class HistorySizeMeter(long stepBytes)
     private long _compactedBytes;
 
     /// <summary>The size of the history that has been measured so far.</summary>
-    public long Bytes
+    public long MeasuredBytes
     {
         get
         {

@@ -26,8 +26,8 @@ internal sealed class HistorySizeMonitor
 
     public HistorySizeMonitor(IRaftNode node, StoreReader reader, HistoryLimitPolicy policy, ILogger logger)
     {
-        (_node, _reader, Policy, _logger, _bytesMax) = (node, reader, policy, logger, policy.ConfiguredLimit);
-        _stepBytes = Math.Min(4 * Mebibyte, (_bytesMax == 0 ? policy.DefaultLimit : _bytesMax) / 16);
+        (_node, _reader, Policy, _logger, _bytesMax) = (node, reader, policy, logger, policy.ConfiguredLimitBytes);
+        _stepBytes = Math.Min(4 * Mebibyte, (_bytesMax == 0 ? policy.DefaultLimitBytes : _bytesMax) / 16);
         _meter = new HistorySizeMeter(_stepBytes);
     }
 
@@ -42,7 +42,8 @@ internal sealed class HistorySizeMonitor
     /// <summary>
     /// The revision to compact to, or 0 while the history is within its limit. It frees an extra eighth, so that compactions are infrequent.
     /// </summary>
-    public long RevisionToCompact => BytesMax is > 0 and var limit && _meter.Bytes > limit ? _meter.FindCompactionRevision(limit - (limit / 8)) : 0;
+    public long RevisionToCompact =>
+        BytesMax is > 0 and var limit && _meter.MeasuredBytes > limit ? _meter.FindCompactionRevision(limit - (limit / 8)) : 0;
 
     private bool IsUnlimited => BytesMax == 0 && !Policy.HasAgeOrRevisionLimit;
 
@@ -50,7 +51,7 @@ internal sealed class HistorySizeMonitor
     public void Update(long usedBytes)
     {
         bool needsMeasuring = (BytesMax > 0 || IsUnlimited)
-            && usedBytes >= Math.Min((BytesMax > 0 ? BytesMax : Policy.DefaultLimit) / 2, WarningBytesMin);
+            && usedBytes >= Math.Min((BytesMax > 0 ? BytesMax : Policy.DefaultLimitBytes) / 2, WarningBytesMin);
         if (!needsMeasuring)
             _warning = null;
         else if (Interlocked.Exchange(ref _isMeasuring, 1) == 0)
@@ -61,12 +62,12 @@ internal sealed class HistorySizeMonitor
     {
         try
         {
-            Volatile.Write(ref _bytesMax, Policy.ReadLimit());
-            long steps = BytesPerPassMax / _stepBytes;
-            while (steps > 0 && _reader.Read(_meter.Measure))
-                steps--;
+            Volatile.Write(ref _bytesMax, Policy.ReadLimitBytes());
+            long stepsLeft = BytesPerPassMax / _stepBytes;
+            while (stepsLeft > 0 && _reader.Read(_meter.Measure))
+                stepsLeft--;
             if (IsUnlimited)
-                UpdateWarning(_meter.Bytes, usedBytes);
+                UpdateWarning(_meter.MeasuredBytes, usedBytes);
         }
         catch (RaftKvException)
         {

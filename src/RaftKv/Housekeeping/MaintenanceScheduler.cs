@@ -21,17 +21,17 @@ internal sealed class MaintenanceScheduler : IDisposable
 
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
-    private readonly StoreSpaceMonitor _space;
+    private readonly StoreSpaceMonitor _spaceMonitor;
     private readonly StoreProposer _proposer;
     private readonly TimeSpan _attestationInterval;
-    private readonly long _revisionsMax;
+    private readonly long _historyRevisionsMax;
     private readonly TimeSpan _compactionInterval;
     private readonly bool _keepsAlarms;
     private readonly RevisionAgeTracker? _revisionAges;
     private readonly HistorySizeMonitor _historySizeMonitor;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
-    private readonly long _start;
+    private readonly long _startedAt;
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
     private bool _isProposing;
@@ -46,13 +46,13 @@ internal sealed class MaintenanceScheduler : IDisposable
         IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor space, StoreProposer proposer, HistorySizeMonitor historySizeMonitor,
         KeyValueStoreOptions options)
     {
-        (_node, _machine, _space, _proposer, _historySizeMonitor) = (node, machine, space, proposer, historySizeMonitor);
+        (_node, _machine, _spaceMonitor, _proposer, _historySizeMonitor) = (node, machine, space, proposer, historySizeMonitor);
         (_attestationInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
-        (_revisionsMax, _keepsAlarms) = (options.HistoryRevisionsMax, options.AlarmsStay);
+        (_historyRevisionsMax, _keepsAlarms) = (options.HistoryRevisionsMax, options.AlarmsStay);
         _revisionAges = options.HistoryTimeMax > TimeSpan.Zero ? new RevisionAgeTracker(options.HistoryTimeMax) : null;
-        _logger = StoreLog.Of(options);
+        _logger = StoreLog.CreateLogger(options);
         _time = options.TimeProvider == options.NodeTimeProvider ? node.Time : options.TimeProvider;
-        _start = _time.GetTimestamp();
+        _startedAt = _time.GetTimestamp();
         _timer = node.Time.CreateTimer(static self => ((MaintenanceScheduler)self!).Tick(), this, _interval, _interval);
     }
 
@@ -79,11 +79,12 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (isLeader)
             OnLeaderTick(_node.Status);
         // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
-        bool isFull = isLeader && _space.IsFull;
-        bool dropsHistory = isLeader && (isFull || _space.IsNearlyFull || _space.MustShrink) && _historySizeMonitor.Policy.CanDropHistoryForWrites();
+        bool isFull = isLeader && _spaceMonitor.IsFull;
+        bool dropsHistory = isLeader && (isFull || _spaceMonitor.IsNearlyFull || _spaceMonitor.MustShrink)
+            && _historySizeMonitor.Policy.CanDropHistoryForWrites();
         lock (_lock)
         {
-            TimeSpan now = _time.GetElapsedTime(_start);
+            TimeSpan now = _time.GetElapsedTime(_startedAt);
             _revisionAges?.Record(now, _machine.Signal.Revision);
             RaftNodeStatus status = _node.Status;
             if (status.LeadingTerm is not { } term)
@@ -94,7 +95,7 @@ internal sealed class MaintenanceScheduler : IDisposable
                 : NextAlarmCommand(status, now, isFull, dropsHistory)
                     ?? (StoreCommand?)NextCompaction(now, dropsHistory) ?? NextRecordCommand(status);
             _isProposing |= command is not null;
-            if (dropsHistory || (_space.HasQuota && _historySizeMonitor.BytesMax > 0))
+            if (dropsHistory || (_spaceMonitor.HasQuota && _historySizeMonitor.BytesMax > 0))
                 ShortenIntervalAfterWrites();
         }
         if (command is not null)
@@ -115,13 +116,13 @@ internal sealed class MaintenanceScheduler : IDisposable
             return null;
         IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
         bool mayShrink = dropsHistory && (_machine.Store.CompactedRevision < _machine.Signal.Revision || _machine.Store.CompactionPending);
-        if (isFull && !mayShrink && _space.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
+        if (isFull && !mayShrink && _spaceMonitor.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
             return RaiseAlarmCommand(AlarmKind.NoSpace);
         // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
         if (status.IsStateDisputed)
             return RaiseAlarmCommand(AlarmKind.Corrupt);
-        StoreAlarm? cleared = alarms.FirstOrDefault(alarm => alarm.EndsByItself && IsResolved(alarm.Kind, now));
-        return cleared is null ? null : new ChangeAlarmCommand(cleared, clearsAlarm: true);
+        StoreAlarm? resolvedAlarm = alarms.FirstOrDefault(alarm => alarm.EndsByItself && IsResolved(alarm.Kind, now));
+        return resolvedAlarm is null ? null : new ChangeAlarmCommand(resolvedAlarm, clearsAlarm: true);
     }
 
     private ChangeRecordsCommand? NextRecordCommand(RaftNodeStatus status) =>
@@ -134,42 +135,44 @@ internal sealed class MaintenanceScheduler : IDisposable
     private bool IsResolved(AlarmKind kind, TimeSpan now)
     {
         if (kind == AlarmKind.NoSpace)
-            return _space.IsWellBelowQuota;
-        long slices = 2 + (_machine.Store.UsedBytes / StoreSliceHasher.SliceBytes);
-        return _attestationInterval > TimeSpan.Zero && now - _consistentSince > 2 * slices * _attestationInterval;
+            return _spaceMonitor.IsWellBelowQuota;
+        long sliceCount = 2 + (_machine.Store.UsedBytes / StoreSliceHasher.SliceBytes);
+        return _attestationInterval > TimeSpan.Zero && now - _consistentSince > 2 * sliceCount * _attestationInterval;
     }
 
     private CompactCommand? NextCompaction(TimeSpan now, bool dropsHistory)
     {
-        long compacted = Math.Max(1, _machine.Store.CompactedRevision);
-        long target = 0;
+        long compactedRevision = Math.Max(1, _machine.Store.CompactedRevision);
+        long targetRevision = 0;
         if (now - _compactedAt >= _compactionInterval)
         {
             // Restart the interval even if nothing is due now, so that a burst of writes is not compacted as soon as it arrives.
             _compactedAt = _revisionAges is { ExpiredRevision: 0 } ? _compactedAt : now;
-            target = _revisionAges?.ExpiredRevision ?? 0;
+            targetRevision = _revisionAges?.ExpiredRevision ?? 0;
             // Compact in steps of an eighth of the limit, rather than spending a log entry on every revision.
-            if (_revisionsMax > 0 && _machine.Signal.Revision - _revisionsMax - compacted >= Math.Max(1, _revisionsMax / 8))
-                target = Math.Max(target, _machine.Signal.Revision - _revisionsMax);
+            if (_historyRevisionsMax > 0
+                && _machine.Signal.Revision - _historyRevisionsMax - compactedRevision >= Math.Max(1, _historyRevisionsMax / 8))
+                targetRevision = Math.Max(targetRevision, _machine.Signal.Revision - _historyRevisionsMax);
         }
-        target = Math.Max(target, _historySizeMonitor.RevisionToCompact);
+        targetRevision = Math.Max(targetRevision, _historySizeMonitor.RevisionToCompact);
         // Until writers have to wait, drop only the older half, so that watches that are slightly behind continue.
         if (dropsHistory && !_machine.Store.CompactionPending)
-            target = Math.Max(target, _space.MustShrink ? _machine.Signal.Revision : (compacted + _machine.Signal.Revision + 1) / 2);
-        if (target > compacted && LimitCompactionRevision is not null)
-            target = LimitCompactionRevision(target);
-        return target > compacted ? new CompactCommand(target) : null;
+            targetRevision = Math.Max(
+                targetRevision, _spaceMonitor.MustShrink ? _machine.Signal.Revision : (compactedRevision + _machine.Signal.Revision + 1) / 2);
+        if (targetRevision > compactedRevision && LimitCompactionRevision is not null)
+            targetRevision = LimitCompactionRevision(targetRevision);
+        return targetRevision > compactedRevision ? new CompactCommand(targetRevision) : null;
     }
 
     private async Task ProposeAsync(StoreCommand command)
     {
         TraceSuppressor.Suppress();
-        bool shouldReport = command is not ChangeAlarmCommand { ClearsAlarm: false } raised || !_machine.Alarms.Contains(raised.Alarm);
+        bool shouldReport = command is not ChangeAlarmCommand { ClearsAlarm: false } raiseCommand || !_machine.Alarms.Contains(raiseCommand.Alarm);
         try
         {
             StoreResult result = await _proposer.ProposeOnceAsync(command).InPlace();
             if (shouldReport && result.Status == StoreCommandStatus.Applied)
-                Report(command);
+                OnCommandApplied(command);
         }
         catch (RaftKvException)
         {
@@ -182,16 +185,16 @@ internal sealed class MaintenanceScheduler : IDisposable
         }
     }
 
-    private void Report(StoreCommand command)
+    private void OnCommandApplied(StoreCommand command)
     {
         NodeId node = _node.Status.NodeId;
         if (command is ChangeRecordsCommand)
             _historySizeMonitor.Policy.IsDecisionRecorded = true;
         else if (command is CompactCommand compaction)
             StoreLog.Compacted(_logger, node, compaction.Revision);
-        else if (command is ChangeAlarmCommand { ClearsAlarm: true } cleared)
-            StoreLog.AlarmEnded(_logger, node, cleared.Alarm.Kind);
-        else if (command is ChangeAlarmCommand raised)
-            StoreLog.AlarmRaised(_logger, node, raised.Alarm.Kind);
+        else if (command is ChangeAlarmCommand { ClearsAlarm: true } clearCommand)
+            StoreLog.AlarmEnded(_logger, node, clearCommand.Alarm.Kind);
+        else if (command is ChangeAlarmCommand raiseCommand)
+            StoreLog.AlarmRaised(_logger, node, raiseCommand.Alarm.Kind);
     }
 }

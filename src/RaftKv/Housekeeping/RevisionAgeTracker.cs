@@ -23,9 +23,9 @@ internal sealed class RevisionAgeTracker(TimeSpan retention)
             _samples.Enqueue((now, revision));
             _lastSampleAt = now;
         }
-        while (_samples.TryPeek(out (TimeSpan At, long Revision) oldest) && now - oldest.At >= retention)
+        while (_samples.TryPeek(out (TimeSpan At, long Revision) oldestSample) && now - oldestSample.At >= retention)
         {
-            ExpiredRevision = Math.Max(ExpiredRevision, oldest.Revision);
+            ExpiredRevision = Math.Max(ExpiredRevision, oldestSample.Revision);
             _samples.Dequeue();
         }
     }

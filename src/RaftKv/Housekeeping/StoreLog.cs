@@ -7,7 +7,7 @@ namespace RaftKv.Housekeeping;
 /// <summary>The store's log messages. Event IDs share one number space with the node's, and are never reused.</summary>
 internal static partial class StoreLog
 {
-    public static ILogger Of(KeyValueStoreOptions options) =>
+    public static ILogger CreateLogger(KeyValueStoreOptions options) =>
         (ILogger?)options.LoggerFactory?.CreateLogger("RaftKv.KeyValueStore") ?? NullLogger.Instance;
 
     [LoggerMessage(60, LogLevel.Error, "Node {Node} raised the alarm {Alarm}: the cluster rejects puts and new leases until it is cleared")]

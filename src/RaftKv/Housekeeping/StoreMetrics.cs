@@ -40,7 +40,7 @@ internal sealed class StoreMetrics : IDisposable
             foreach (LeaseChange change in changes)
             {
                 if (change.Record is { } lease)
-                    grantedTtlHistogram.Record(TimeSpan.FromMilliseconds(lease.TimeToLive).TotalSeconds);
+                    grantedTtlHistogram.Record(TimeSpan.FromMilliseconds(lease.TimeToLiveMillis).TotalSeconds);
                 else
                     endedLeaseCounter.Add(1);
             }

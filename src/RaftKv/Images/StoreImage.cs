@@ -12,11 +12,11 @@ namespace RaftKv.Images;
 /// </summary>
 public sealed class StoreImage : IDisposable
 {
-    private readonly ReaderGate _readers;
+    private readonly ReaderGate _readerGate;
     private readonly MvccReadTransaction _view;
     private int _isClosed;
 
-    internal StoreImage(ReaderGate readers, MvccReadTransaction view) => (_readers, _view) = (readers, view);
+    internal StoreImage(ReaderGate readers, MvccReadTransaction view) => (_readerGate, _view) = (readers, view);
 
     /// <summary>The latest revision.</summary>
     public long Revision => _view.Revision;
@@ -37,12 +37,12 @@ public sealed class StoreImage : IDisposable
     /// <summary>Lists the leases. Each has its time to live, and the remaining time that a leader last recorded.</summary>
     public IReadOnlyList<ImageLease> ListLeases()
     {
-        ClusterTime clock = ClusterClockRecord.Read(_view).Reading.Time;
+        ClusterTime clusterTime = ClusterClockRecord.Read(_view).Reading.Time;
         // Report at least 1 ms for an overdue lease, because etcd reads a remaining time of zero as the full time to live.
         return LeaseRecord.ReadAll(_view).ConvertAll(lease => new ImageLease(
             lease.Id,
-            TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLive),
-            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingAt(clock.MillisForLease(lease.Id))))));
+            TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLiveMillis),
+            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingMillisAt(clusterTime.MillisForLease(lease.Id))))));
     }
 
     /// <summary>Lists the active alarms.</summary>
@@ -51,7 +51,7 @@ public sealed class StoreImage : IDisposable
     /// <summary>Reads a record. Returns null if the record does not exist.</summary>
     /// <param name="name">The record's name.</param>
     public StoreRecord? GetRecord(string name) =>
-        _view.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecordTable.Decode(name, blob) : null;
+        _view.GetBlob(BlobNames.Record(KeyRange.ToUtf8(name))) is { } blob ? StoredRecordTable.Decode(name, blob) : null;
 
     /// <summary>Releases the snapshot.</summary>
     public void Dispose()
@@ -59,6 +59,6 @@ public sealed class StoreImage : IDisposable
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
         _view.Dispose();
-        _readers.Leave();
+        _readerGate.Leave();
     }
 }

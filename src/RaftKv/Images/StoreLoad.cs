@@ -31,11 +31,11 @@ public sealed class StoreLoad : IDisposable
 
     private readonly MvccStore _store;
     private readonly int _format;
-    private readonly List<Command> _uncommitted = [];
+    private readonly List<Command> _uncommittedCommands = [];
     private MvccWriteTransaction _batch;
     private CommandRunner _runner;
     private long _batchBytes;
-    private int _batchVersions;
+    private int _batchVersionCount;
     private bool _isPastCommitIndex;
 
     internal StoreLoad(IStorageDirectory directory, int format)
@@ -55,7 +55,7 @@ public sealed class StoreLoad : IDisposable
     /// <summary>The bytes in use in the store's file, as of the last committed batch.</summary>
     internal long UsedBytes => _store.UsedBytes;
 
-    internal IReadOnlyList<Command> UncommittedCommands => _uncommitted;
+    internal IReadOnlyList<Command> UncommittedCommands => _uncommittedCommands;
 
     /// <summary>The open batch. It is valid until the next call of this class.</summary>
     internal MvccWriteTransaction Batch => _batch;
@@ -65,11 +65,11 @@ public sealed class StoreLoad : IDisposable
     public void Add(in StoredVersion version)
     {
         // Commit only between revisions. A committed batch becomes visible, and must not expose part of a revision.
-        if ((_batchBytes > BatchBytesMax || _batchVersions > BatchVersionsMax) && version.Revision > _batch.Revision)
+        if ((_batchBytes > BatchBytesMax || _batchVersionCount > BatchVersionsMax) && version.Revision > _batch.Revision)
             Commit(default);
         _batch.Load(version);
         _batchBytes += version.Key.Length + version.Value.Length;
-        _batchVersions++;
+        _batchVersionCount++;
     }
 
     /// <summary>Marks the end of the versions.</summary>
@@ -87,7 +87,7 @@ public sealed class StoreLoad : IDisposable
     public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarmTable.ReadAll(_batch);
 
     /// <summary>Returns the time to live of an existing lease.</summary>
-    public TimeSpan TimeToLive(long id) => TimeSpan.FromMilliseconds(LeaseRecord.Decode(_batch.GetBlob(BlobNames.Lease(id))).TimeToLive);
+    public TimeSpan TimeToLive(long id) => TimeSpan.FromMilliseconds(LeaseRecord.Decode(_batch.GetBlob(BlobNames.Lease(id))).TimeToLiveMillis);
 
     /// <summary>Whether a lease exists.</summary>
     public bool HasLease(long id) => _batch.GetBlob(BlobNames.Lease(id)) is not null;
@@ -97,14 +97,14 @@ public sealed class StoreLoad : IDisposable
 
     /// <summary>Returns a record's value, or an empty value if the record does not exist.</summary>
     public ReadOnlyMemory<byte> GetRecord(string name) =>
-        _batch.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecordTable.Decode(name, blob).Value : default;
+        _batch.GetBlob(BlobNames.Record(KeyRange.ToUtf8(name))) is { } blob ? StoredRecordTable.Decode(name, blob).Value : default;
 
     /// <summary>Replays an entry that changes nothing.</summary>
     /// <param name="at">The entry's position in the log.</param>
     public void Pass(LogPosition at)
     {
         if (_isPastCommitIndex)
-            _uncommitted.Add(new Command(at, default));
+            _uncommittedCommands.Add(new Command(at, default));
     }
 
     /// <summary>Replays a put, a delete or a transaction.</summary>
@@ -140,7 +140,7 @@ public sealed class StoreLoad : IDisposable
 
     /// <summary>Replays an entry that changes a record. Before the first entry, it loads an existing record.</summary>
     public void SetRecord(LogPosition at, string name, ReadOnlySpan<byte> value) =>
-        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Record(KeyRange.Bytes(name)), StoredRecordTable.Encode(value, ImportedVersion))]));
+        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Record(KeyRange.ToUtf8(name)), StoredRecordTable.Encode(value, ImportedVersion))]));
 
     /// <summary>Marks the point after which entries might not be committed.</summary>
     /// <param name="at">The position of the last committed entry.</param>
@@ -169,10 +169,10 @@ public sealed class StoreLoad : IDisposable
     {
         Command entry = new(at, CommandCodec.Write(command), _format);
         if (_isPastCommitIndex)
-            _uncommitted.Add(entry);
+            _uncommittedCommands.Add(entry);
         else if ((_batchBytes += entry.Payload.Length) > BatchBytesMax)
             Commit(default);
-        return _runner.Run(entry, isAwaited: false).Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedUnanswered;
+        return _runner.Run(entry, isAwaited: false).Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedWithoutResponse;
     }
 
     private void Commit(LogPosition position)
@@ -185,7 +185,7 @@ public sealed class StoreLoad : IDisposable
 
     private (MvccWriteTransaction Batch, CommandRunner Runner) BeginBatch()
     {
-        (_batchBytes, _batchVersions) = (0, 0);
+        (_batchBytes, _batchVersionCount) = (0, 0);
         MvccWriteTransaction batch = _store.BeginWrite();
         return (batch, new CommandRunner(batch, new SessionTable(), StoredAlarmTable.ReadAll(batch), static () => { }));
     }

@@ -9,13 +9,13 @@ internal sealed class MemoryFile(string name) : IStorageFile
     private readonly Lock _lock = new();
     private readonly SparseByteArray _bytes = new();
     private long _length;
-    private long _writtenEnd;
+    private long _writtenEndOffset;
 
     public string Name { get; set; } = name;
 
     public long Length => Volatile.Read(ref _length);
 
-    public long WrittenEnd => Volatile.Read(ref _writtenEnd);
+    public long WrittenEnd => Volatile.Read(ref _writtenEndOffset);
 
     public void ReadExactly(long offset, Span<byte> destination)
     {
@@ -33,10 +33,10 @@ internal sealed class MemoryFile(string name) : IStorageFile
         {
             _length = Math.Max(_length, offset + source.Length);
             // Log segments are preallocated with zeros. Skip those writes, so that they use no memory.
-            if (offset >= _writtenEnd && !source.ContainsAnyExcept((byte)0))
+            if (offset >= _writtenEndOffset && !source.ContainsAnyExcept((byte)0))
                 return;
             _bytes.Write(offset, source);
-            _writtenEnd = Math.Max(_writtenEnd, offset + source.Length);
+            _writtenEndOffset = Math.Max(_writtenEndOffset, offset + source.Length);
         }
     }
 
@@ -45,7 +45,7 @@ internal sealed class MemoryFile(string name) : IStorageFile
         lock (_lock)
         {
             _bytes.Truncate(length);
-            (_length, _writtenEnd) = (length, Math.Min(_writtenEnd, length));
+            (_length, _writtenEndOffset) = (length, Math.Min(_writtenEndOffset, length));
         }
     }
 

@@ -24,15 +24,15 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     private volatile bool _hasLocalReadWaited;
 
     /// <summary>Whether a request that begins now need not wait.</summary>
-    public bool IsOpen => !WasPaused && _confirmedPeriod is { } confirmed && confirmed.PauseCount == Volatile.Read(ref _pauseCount)
-        && node.Status.Raft is var raft && raft.Leader != NodeId.None && raft.Term == confirmed.Term;
+    public bool IsOpen => !WasProcessPaused && _confirmedPeriod is { } confirmedPeriod && confirmedPeriod.PauseCount == Volatile.Read(ref _pauseCount)
+        && node.Status.Raft is var raftStatus && raftStatus.Leader != NodeId.None && raftStatus.Term == confirmedPeriod.Term;
 
-    private bool WasPaused => node.Time.GetElapsedTime(Volatile.Read(ref _lastTickAt)) > ProcessPauseThreshold;
+    private bool WasProcessPaused => node.Time.GetElapsedTime(Volatile.Read(ref _lastTickAt)) > ProcessPauseThreshold;
 
     /// <summary>Notes that the process is running. Called several times a second.</summary>
     public void Tick()
     {
-        if (WasPaused)
+        if (WasProcessPaused)
             Interlocked.Increment(ref _pauseCount);
         Volatile.Write(ref _lastTickAt, node.Time.GetTimestamp());
     }
@@ -117,17 +117,17 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     {
         TraceSuppressor.Suppress();
         StoreCallDeadline deadline = node.CallTimeout.StartDeadline();
-        await reader.BarrierAsync(CancellationToken.None).InPlace();
+        await reader.ReadBarrierAsync(CancellationToken.None).InPlace();
         Tick();
         TermAndPauseCount period = new(node.Status.Raft.Term, Volatile.Read(ref _pauseCount));
         try
         {
-            // The leader delays its response for the reserved ID TtlLeaseIdRange.First until the expired keys are deleted.
+            // The leader delays its response for the reserved ID TtlLeaseIdRange.FirstId until the expired keys are deleted.
             if (HasExpiringKeys())
             {
                 await deadline.WithDeadline(
-                    router.RequestAsync(TtlLeaseIdRange.First, isKeepAlive: false, default), WriteOutcome.NotApplied).InPlace();
-                await deadline.WithDeadline(reader.BarrierAsync(CancellationToken.None)).InPlace();
+                    router.RequestAsync(TtlLeaseIdRange.FirstId, isKeepAlive: false, default), WriteOutcome.NotApplied).InPlace();
+                await deadline.WithDeadline(reader.ReadBarrierAsync(CancellationToken.None)).InPlace();
             }
         }
         catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)

@@ -5,16 +5,16 @@ using RaftKv.Transactions;
 namespace RaftKv.Leases;
 
 /// <summary>Runs a member's puts and transactions that have a <see cref="PutOptions.TimeToLive"/>. The log sees only leases.</summary>
-internal sealed class ExpiringWriteRunner(StoreRequestValidator rules, StoreProposer proposer, SharedLeasePool leases)
+internal sealed class ExpiringWriteRunner(StoreRequestValidator validator, StoreProposer proposer, SharedLeasePool leases)
 {
     public async ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)
         where T : OperationResult
     {
-        rules.Check(operation);
+        validator.Check(operation);
         // Copy the operation. The caller may reuse its buffers after the call returns, and may send the same transaction again.
-        ReadOnlyMemory<byte> encoded = CommandCodec.Write(new OperationCommand(operation));
-        rules.CheckSize(encoded.Length);
-        Operation copy = ((OperationCommand)StoreProposer.Decode(encoded)).Operation;
+        ReadOnlyMemory<byte> encodedCommand = CommandCodec.Write(new OperationCommand(operation));
+        validator.CheckSize(encodedCommand.Length);
+        Operation copy = ((OperationCommand)StoreProposer.Decode(encodedCommand)).Operation;
         (PutOperation Given, PutOperation Sent)[] puts =
             [.. EnumeratePuts(operation).Zip(EnumeratePuts(copy)).Where(static put => put.First.HasTimeToLive)];
         return await leases.WriteAsync(

@@ -14,4 +14,4 @@ internal enum LeaseOutcome : byte
 }
 
 /// <summary>The leader's response about one lease. Times are in milliseconds.</summary>
-internal readonly record struct LeaderLeaseResponse(LeaseOutcome Outcome, long TimeToLive, long Remaining);
+internal readonly record struct LeaderLeaseResponse(LeaseOutcome Outcome, long TimeToLiveMillis, long RemainingMillis);

@@ -22,7 +22,7 @@ internal sealed class LeaderLeaseTracker
     // A shorter downtime is ignored, because rounding and latency can cause it.
     private const long DowntimeMillisMin = 50;
 
-    private readonly LocalLeaseClock _time;
+    private readonly LocalLeaseClock _localClock;
     private readonly LeaseTable _table = new();
     private readonly UnusedLeaseTracker _unusedLeases;
     private readonly VoterWallClockTracker _wallClocks;
@@ -41,14 +41,15 @@ internal sealed class LeaderLeaseTracker
     private bool _hasLoggingFailed;
     private bool _isStopping;
 
-    /// <param name="time">The local time.</param>
+    /// <param name="localClock">The local time.</param>
     /// <param name="leases">The stored leases.</param>
     /// <param name="lastReading">The last replicated reading of the clock.</param>
     /// <param name="offset">The cluster's clock minus the local time.</param>
     /// <param name="hasClusterClock">Whether the format with the cluster's clock is active.</param>
-    public LeaderLeaseTracker(LocalLeaseClock time, List<LeaseChange> leases, ClockReading lastReading, ClusterTime offset, bool hasClusterClock)
+    public LeaderLeaseTracker(
+        LocalLeaseClock localClock, List<LeaseChange> leases, ClockReading lastReading, ClusterTime offset, bool hasClusterClock)
     {
-        (_time, _clusterClockOffset, _clockLoggedAt) = (time, offset, lastReading.Time.TotalMillis - offset.TotalMillis);
+        (_localClock, _clusterClockOffset, _clockLoggedAt) = (localClock, offset, lastReading.Time.TotalMillis - offset.TotalMillis);
         _wallClocks = new VoterWallClockTracker(lastReading, offset.TotalMillis);
         if (hasClusterClock)
             _table.EnableClusterClock();
@@ -62,23 +63,23 @@ internal sealed class LeaderLeaseTracker
     public bool IsSweepComplete { get; private set; }
 
     /// <summary>Whether this leader must poll the voters, to send them the cluster's clock and to sample their wall clocks.</summary>
-    public bool NeedsPolling => _table is { HasClusterClock: true, Count: > 0 };
+    public bool NeedsWallClockPolling => _table is { HasClusterClock: true, Count: > 0 };
 
     /// <summary>Whether no wall clock has been sampled since polling began.</summary>
     public bool HasNoWallClockSamples => _wallClocks.SampleCount == 0;
 
-    public ClusterTime ClusterTime => _time.Now() + _clusterClockOffset;
+    public ClusterTime ClusterTime => _localClock.Now() + _clusterClockOffset;
 
     /// <summary>
     /// Whether there is something to log. A term's first entry waits until a quorum has reported its wall clocks, because the entry overwrites the
     /// stored readings from which downtime is computed.
     /// </summary>
     public bool HasChangesToLog =>
-        !_awaitsQuorum && _time.Now() is var now && (_unloggedRenewals.Count > 0 || _table.IsDue(now) || IsClockLogDue(now));
+        !_awaitsQuorum && _localClock.Now() is var now && (_unloggedRenewals.Count > 0 || _table.IsDue(now) || IsClockLogDue(now));
 
     public void Apply(IReadOnlyList<LeaseChange> changes, bool isInherited = false)
     {
-        ClusterTime now = _time.Now();
+        ClusterTime now = _localClock.Now();
         foreach (LeaseChange change in changes)
         {
             _table.Apply(change, now, now + _clusterClockOffset, isInherited);
@@ -87,10 +88,10 @@ internal sealed class LeaderLeaseTracker
     }
 
     /// <summary>Notes that leases have lost a key.</summary>
-    public void OnKeysDetached(IReadOnlyCollection<long> leases)
+    public void OnKeysDetached(IReadOnlyCollection<long> leaseIds)
     {
-        foreach (long id in leases)
-            _unusedLeases.Add(id);
+        foreach (long leaseId in leaseIds)
+            _unusedLeases.Add(leaseId);
     }
 
     /// <summary>Notes that the format with the cluster's clock is active.</summary>
@@ -102,29 +103,30 @@ internal sealed class LeaderLeaseTracker
 
     public void Tick()
     {
-        if (!NeedsPolling)
+        if (!NeedsWallClockPolling)
             _wallClocks.Clear();
         _pollTicksLeft = Math.Max(0, _pollTicksLeft - 1);
         _awaitsQuorum &= _pollTicksLeft > 0;
     }
 
     /// <summary>Records a member's wall clock, and counts the downtime that a quorum now agrees on.</summary>
-    public void AddWallClock(NodeId member, long wallMillis, long requestedAt, NodeId[] voters)
+    public void AddWallClockSample(NodeId member, long wallMillis, long requestedAt, NodeId[] voters)
     {
-        _wallClocks.Add(member, wallMillis, requestedAt, _time.Now().TotalMillis, voters);
+        _wallClocks.AddSample(member, wallMillis, requestedAt, _localClock.Now().TotalMillis, voters);
         _awaitsQuorum &= !_wallClocks.HasQuorum;
         _pollTicksLeft = _wallClocks.IsDowntimeFinal ? 0 : _pollTicksLeft;
-        long extraDowntime = _wallClocks.Downtime - _downtimeMillis;
-        if (extraDowntime < DowntimeMillisMin)
+        long extraDowntimeMillis = _wallClocks.DowntimeMillis - _downtimeMillis;
+        if (extraDowntimeMillis < DowntimeMillisMin)
             return;
-        _downtimeMillis += extraDowntime;
+        _downtimeMillis += extraDowntimeMillis;
         // Advance the clock by the downtime only if this term has logged no deadlines, because those would be shortened too. Otherwise shorten only
         // the inherited deadlines, and log them again.
         if (!_hasLoggedClock)
-            (_clusterClockOffset, _clockLoggedAt) = (_clusterClockOffset + new ClusterTime(0, extraDowntime), _clockLoggedAt - extraDowntime);
+            (_clusterClockOffset, _clockLoggedAt) =
+                (_clusterClockOffset + new ClusterTime(0, extraDowntimeMillis), _clockLoggedAt - extraDowntimeMillis);
         foreach (LeaseEntry entry in _table.Entries.Where(static entry => entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }))
         {
-            entry.ShortenDeadline(entry.Deadline - extraDowntime);
+            entry.ShortenDeadline(entry.Deadline - extraDowntimeMillis);
             entry.NeedsLogging |= _hasLoggedClock;
             _table.Schedule(entry);
         }
@@ -133,7 +135,7 @@ internal sealed class LeaderLeaseTracker
     /// <summary>Starts another sweep if keys are overdue, as after a pause of this process. A store that cannot write starts none.</summary>
     public void BeginSweep()
     {
-        long now = _time.Now().TotalMillis;
+        long now = _localClock.Now().TotalMillis;
         if (IsSweepComplete && !_hasLoggingFailed && (_batchInFlight?.ExpiringLeases.Count > 0 || _table.HasExpiringKeysDue(now)))
             (IsSweepComplete, _sweepCutoffTime) = (false, now);
     }
@@ -143,14 +145,14 @@ internal sealed class LeaderLeaseTracker
     {
         if (IsSweepComplete || _pollTicksLeft > 0 || _batchInFlight is not null)
             return false;
-        _sweepCutoffTime ??= _time.Now().TotalMillis;
+        _sweepCutoffTime ??= _localClock.Now().TotalMillis;
         return IsSweepComplete = !_table.HasExpiringKeysDue(_sweepCutoffTime.Value);
     }
 
     /// <summary>Whether a request must wait, because its lease may be about to expire. A renewal must not revive keys after downtime.</summary>
-    public bool MustWait(long id) => id == TtlLeaseIdRange.First
+    public bool MustWait(long leaseId) => leaseId == TtlLeaseIdRange.FirstId
         ? !IsSweepComplete
-        : _table.Find(id) is { } entry
+        : _table.Find(leaseId) is { } entry
             && (entry.IsExpiring || (!IsSweepComplete && entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }));
 
     /// <summary>Renews a lease. Returns false if the renewal needs a log entry; the call is then part of a later batch.</summary>
@@ -158,15 +160,15 @@ internal sealed class LeaderLeaseTracker
     {
         if (_table.Find(call.Id) is not { } entry)
             return true;
-        entry.Renew(_time.Now().MillisForLease(entry.Id));
+        entry.Renew(_localClock.Now().MillisForLease(entry.Id));
         if (entry.LoggedDeadline == LeaseEntry.NoDeadline ? CanRenewUnlogged(entry) : entry.Deadline <= entry.LoggedDeadline)
             return true;
         _unloggedRenewals.Add(call);
         return false;
     }
 
-    public LeaderLeaseResponse CreateResponse(long id) => _table.Find(id) is { } entry
-        ? new LeaderLeaseResponse(LeaseOutcome.Alive, entry.TimeToLive, Math.Max(0, entry.Deadline - _time.Now().MillisForLease(id)))
+    public LeaderLeaseResponse CreateResponse(long leaseId) => _table.Find(leaseId) is { } entry
+        ? new LeaderLeaseResponse(LeaseOutcome.Alive, entry.TimeToLiveMillis, Math.Max(0, entry.Deadline - _localClock.Now().MillisForLease(leaseId)))
         : new LeaderLeaseResponse(LeaseOutcome.NotFound, 0, 0);
 
     /// <summary>
@@ -176,7 +178,7 @@ internal sealed class LeaderLeaseTracker
     {
         if (_isStopping)
             return;
-        (_isStopping, _clockLoggedAt) = (true, _time.Now().TotalMillis - ClockLogIntervalMillis);
+        (_isStopping, _clockLoggedAt) = (true, _localClock.Now().TotalMillis - ClockLogIntervalMillis);
         foreach (LeaseEntry entry in _table.Entries.Where(static entry => entry.LoggedDeadline == LeaseEntry.NoDeadline))
         {
             entry.NeedsLogging = true;
@@ -189,24 +191,24 @@ internal sealed class LeaderLeaseTracker
         (_unloggedRenewals, [.. _table.Entries.Where(entry => entry.LoggedDeadline == LeaseEntry.NoDeadline || entry.NeedsLogging || _isStopping)]);
 
     /// <summary>Applies the previous leader's remaining times, as of a local time. They are final unless this leader has renewed the lease.</summary>
-    public void ApplyHandover(List<LeaseRemainingTime> readings, ClusterTime receivedAt)
+    public void ApplyHandover(List<LeaseRemainingTime> remainingTimes, ClusterTime receivedAt)
     {
-        foreach (LeaseRemainingTime reading in readings)
+        foreach (LeaseRemainingTime remainingTime in remainingTimes)
         {
-            if (_table.Find(reading.Id) is { IsInherited: true } entry && entry.GrantIndex == reading.GrantIndex)
+            if (_table.Find(remainingTime.LeaseId) is { IsInherited: true } entry && entry.GrantIndex == remainingTime.GrantIndex)
             {
-                entry.ShortenDeadline(receivedAt.MillisForLease(entry.Id) + reading.RemainingMillis);
+                entry.ShortenDeadline(receivedAt.MillisForLease(entry.Id) + remainingTime.RemainingMillis);
                 _table.Schedule(entry);
             }
         }
     }
 
     /// <summary>Collects the next log entry. <see cref="CompleteBatch"/> must follow before the next call.</summary>
-    public LeaseLogBatch CollectBatch(int readingsMax)
+    public LeaseLogBatch CollectBatch(int leasesMax)
     {
-        ClusterTime now = _time.Now();
+        ClusterTime now = _localClock.Now();
         LeaseLogBatch batch = new();
-        while (batch.WaitingRenewals.Count < _unloggedRenewals.Count && batch.Readings.Count < readingsMax)
+        while (batch.WaitingRenewals.Count < _unloggedRenewals.Count && batch.RemainingTimes.Count < leasesMax)
         {
             LeaseCall call = _unloggedRenewals[batch.WaitingRenewals.Count];
             batch.WaitingRenewals.Add(call);
@@ -217,18 +219,19 @@ internal sealed class LeaderLeaseTracker
             }
         }
         _unloggedRenewals.RemoveRange(0, batch.WaitingRenewals.Count);
-        while (batch.Readings.Count < readingsMax && batch.ExpiringLeases.Count < ExpiriesPerEntryMax && _table.TakeDue(now) is { } due)
+        while (batch.RemainingTimes.Count < leasesMax && batch.ExpiringLeases.Count < ExpiriesPerEntryMax && _table.TakeDueLease(now) is { } dueLease)
         {
-            if (!batch.LoggedDeadlines.ContainsKey(due))
-                AddDueLeaseToBatch(batch, due, now.MillisForLease(due.Id));
+            if (!batch.LoggedDeadlines.ContainsKey(dueLease))
+                AddDueLeaseToBatch(batch, dueLease, now.MillisForLease(dueLease.Id));
         }
-        if (_table.HasClusterClock && (batch.Readings.Count > 0 || IsClockLogDue(now)))
+        if (_table.HasClusterClock && (batch.RemainingTimes.Count > 0 || IsClockLogDue(now)))
         {
-            batch.Clock = new ClockReading(now + _clusterClockOffset, _wallClocks.TakeReadings(now.TotalMillis));
+            batch.ClockReading = new ClockReading(now + _clusterClockOffset, _wallClocks.TakeReadings(now.TotalMillis));
             (_hasLoggedClock, _clockLoggedAt) = (true, now.TotalMillis);
             // Remove unused leases along with a clock reading. The clock is logged regularly as long as any lease of expiring keys exists.
-            while (batch.Readings.Count + batch.UnusedLeaseRemovals.Count < readingsMax && _unusedLeases.TakeIdle(now.TotalMillis) is { } idle)
-                batch.UnusedLeaseRemovals.Add(new LeaseRemainingTime(idle.Id, idle.GrantIndex, LeaseRemainingTime.UnusedLeaseMarker));
+            while (batch.RemainingTimes.Count + batch.UnusedLeaseRemovals.Count < leasesMax
+                && _unusedLeases.TakeIdleLease(now.TotalMillis) is { } idleLease)
+                batch.UnusedLeaseRemovals.Add(new LeaseRemainingTime(idleLease.Id, idleLease.GrantIndex, LeaseRemainingTime.UnusedLeaseMarker));
         }
         _batchInFlight = batch;
         return batch;
@@ -239,12 +242,12 @@ internal sealed class LeaderLeaseTracker
     /// </summary>
     public void CompleteBatch(LeaseLogBatch batch, bool isApplied)
     {
-        ClusterTime now = _time.Now();
+        ClusterTime now = _localClock.Now();
         (_batchInFlight, _hasLoggingFailed) = (null, !isApplied);
         // If the log write failed, stop delaying requests: a store that cannot write must still serve reads.
         IsSweepComplete |= !isApplied;
         if (!isApplied)
-            batch.UnusedLeaseRemovals.ForEach(reading => _unusedLeases.Add(reading.Id));
+            batch.UnusedLeaseRemovals.ForEach(reading => _unusedLeases.Add(reading.LeaseId));
         foreach (LeaseEntry entry in batch.ExpiringLeases.Where(entry => _table.Find(entry.Id) == entry))
             _table.Schedule(entry, notBefore: now.MillisForLease(entry.Id) + LocalLeaseClock.TickMillis);
         foreach ((LeaseEntry entry, long loggedDeadline) in batch.LoggedDeadlines)
@@ -274,11 +277,11 @@ internal sealed class LeaderLeaseTracker
             else
                 _table.Schedule(entry);
         }
-        else if (_time.MayExpire || entry.ExpiresDuringDowntime)
+        else if (_localClock.MayExpireLeases || entry.ExpiresDuringDowntime)
         {
             entry.IsExpiring = true;
             batch.ExpiringLeases.Add(entry);
-            batch.Readings.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, 0));
+            batch.RemainingTimes.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, 0));
         }
         else
         {
@@ -290,7 +293,7 @@ internal sealed class LeaderLeaseTracker
     {
         long deadline = Math.Max(now + 1, entry.Deadline + (_table.HasClusterClock && !entry.IsInherited ? entry.SlackMillis : 0));
         long loggedDeadline = omitsDeadline ? LeaseEntry.NoDeadline : deadline;
-        batch.Readings.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, omitsDeadline ? LeaseRemainingTime.NoDeadline : deadline - now));
+        batch.RemainingTimes.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, omitsDeadline ? LeaseRemainingTime.NoDeadline : deadline - now));
         batch.LoggedDeadlines.Add(entry, loggedDeadline);
         entry.MarkLogged(now);
         // Until the write is confirmed, the log may have the old or the new deadline, so assume the earlier one.

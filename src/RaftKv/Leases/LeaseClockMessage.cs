@@ -55,18 +55,18 @@ internal abstract record LeaseClockMessage(long Term)
     }
 
     /// <summary>The response to a poll.</summary>
-    public sealed record WallClockResponse(long Term, long RequestedAt, long Millis) : LeaseClockMessage(Term)
+    public sealed record WallClockResponse(long Term, long RequestedAt, long WallClockMillis) : LeaseClockMessage(Term)
     {
         protected override void WriteFields(FieldWriter writer)
         {
             writer.WriteVarint(RequestedAt);
-            writer.WriteVarint(Millis);
+            writer.WriteVarint(WallClockMillis);
         }
     }
 
     /// <summary>A former leader reports the remaining times of leases without a logged deadline to the leader of the next term.</summary>
-    public sealed record DeadlineHandover(long Term, List<LeaseRemainingTime> Readings) : LeaseClockMessage(Term)
+    public sealed record DeadlineHandover(long Term, List<LeaseRemainingTime> RemainingTimes) : LeaseClockMessage(Term)
     {
-        protected override void WriteFields(FieldWriter writer) => CommandCodec.WriteLeaseTimes(writer, Readings);
+        protected override void WriteFields(FieldWriter writer) => CommandCodec.WriteLeaseTimes(writer, RemainingTimes);
     }
 }

@@ -25,7 +25,7 @@ internal sealed class LeaseDeadlineHandover(Term term, LeaseEntry[] leases)
 
     public bool HasBegun => _nextIndex + _completedRounds > 0;
 
-    public bool IsSentOnce => _completedRounds > 0;
+    public bool IsFirstRoundSent => _completedRounds > 0;
 
     public bool IsDone => _completedRounds == SendRoundCount;
 
@@ -35,11 +35,11 @@ internal sealed class LeaseDeadlineHandover(Term term, LeaseEntry[] leases)
         List<LeaseClockMessage> messages = [];
         while (messages.Count < DatagramsPerTick && _nextIndex < leases.Length)
         {
-            List<LeaseRemainingTime> readings = [];
+            List<LeaseRemainingTime> remainingTimes = [];
             foreach (LeaseEntry entry in leases.AsSpan(_nextIndex, Math.Min(LeasesPerDatagram, leases.Length - _nextIndex)))
-                readings.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, Math.Max(0, entry.Deadline - now.MillisForLease(entry.Id))));
-            _nextIndex += readings.Count;
-            messages.Add(new LeaseClockMessage.DeadlineHandover(NextTerm, readings));
+                remainingTimes.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, Math.Max(0, entry.Deadline - now.MillisForLease(entry.Id))));
+            _nextIndex += remainingTimes.Count;
+            messages.Add(new LeaseClockMessage.DeadlineHandover(NextTerm, remainingTimes));
         }
         if (_nextIndex == leases.Length)
             (_nextIndex, _completedRounds) = (0, _completedRounds + 1);

@@ -34,12 +34,12 @@ internal sealed class LeaseEntry
     /// <param name="clusterTime">The time on the cluster's clock.</param>
     public LeaseEntry(long id, in LeaseRecord record, long now, long clusterTime)
     {
-        (Id, GrantIndex, TimeToLive) = (id, record.GrantIndex, record.TimeToLive);
+        (Id, GrantIndex, TimeToLiveMillis) = (id, record.GrantIndex, record.TimeToLiveMillis);
         HasInheritedDeadline = record.Deadline is not null;
-        _loggedRemainingMillis = record.RemainingAt(clusterTime);
+        _loggedRemainingMillis = record.RemainingMillisAt(clusterTime);
         Deadline = now + _loggedRemainingMillis;
         // Force the first renewal through the log if the deadline is inherited, because this leader's clock may be behind the next leader's estimate.
-        LoggedDeadline = HasInheritedDeadline || record.RemainingMillis < TimeToLive ? long.MinValue : NoDeadline;
+        LoggedDeadline = HasInheritedDeadline || record.RemainingMillis < TimeToLiveMillis ? long.MinValue : NoDeadline;
         NeedsLogging = !HasInheritedDeadline && LoggedDeadline != NoDeadline;
     }
 
@@ -47,7 +47,7 @@ internal sealed class LeaseEntry
 
     public long GrantIndex { get; }
 
-    public long TimeToLive { get; }
+    public long TimeToLiveMillis { get; }
 
     public bool ExpiresDuringDowntime => TtlLeaseIdRange.Contains(Id);
 
@@ -78,12 +78,12 @@ internal sealed class LeaseEntry
     public bool IsRenewedOften { get; private set; }
 
     /// <summary>Added to the logged deadline of a lease of expiring keys, so that the next puts renew it without a log entry.</summary>
-    public long SlackMillis => ExpiresDuringDowntime ? SlackMillisMin + (TimeToLive / 1000) : 0;
+    public long SlackMillis => ExpiresDuringDowntime ? SlackMillisMin + (TimeToLiveMillis / 1000) : 0;
 
     public void Renew(long now)
     {
-        IsRenewedOften = now - (Deadline - TimeToLive) < UnloggedMillisMax;
-        Deadline = Math.Max(Deadline, now + TimeToLive);
+        IsRenewedOften = now - (Deadline - TimeToLiveMillis) < UnloggedMillisMax;
+        Deadline = Math.Max(Deadline, now + TimeToLiveMillis);
         (IsInherited, HasInheritedDeadline) = (false, false);
     }
 
@@ -101,7 +101,10 @@ internal sealed class LeaseEntry
         if (NeedsLogging || (hasClusterClock && ExpiresDuringDowntime && LoggedDeadline == NoDeadline))
             return long.MinValue;
         if (LoggedDeadline == NoDeadline)
-            return Deadline - TimeToLive + Math.Min(TimeToLive * UnloggedTimeToLiveTenths / 10, hasClusterClock ? UnloggedMillisMax : long.MaxValue);
-        return hasClusterClock ? Deadline : Math.Min(Deadline, Deadline - _loggedRemainingMillis + Math.Max(LogIntervalMillisMin, TimeToLive / 8));
+            return Deadline - TimeToLiveMillis + Math.Min(
+                TimeToLiveMillis * UnloggedTimeToLiveTenths / 10, hasClusterClock ? UnloggedMillisMax : long.MaxValue);
+        return hasClusterClock
+            ? Deadline
+            : Math.Min(Deadline, Deadline - _loggedRemainingMillis + Math.Max(LogIntervalMillisMin, TimeToLiveMillis / 8));
     }
 }

@@ -5,7 +5,7 @@ namespace RaftKv.Leases;
 /// <summary>The content of one log entry of the leader, and the requests that wait for it.</summary>
 internal sealed class LeaseLogBatch
 {
-    public List<LeaseRemainingTime> Readings { get; } = [];
+    public List<LeaseRemainingTime> RemainingTimes { get; } = [];
 
     /// <summary>The renewals to acknowledge once the entry is applied.</summary>
     public List<LeaseCall> WaitingRenewals { get; } = [];
@@ -19,7 +19,7 @@ internal sealed class LeaseLogBatch
     public List<LeaseRemainingTime> UnusedLeaseRemovals { get; } = [];
 
     /// <summary>Null before the format with the cluster's clock is active.</summary>
-    public ClockReading? Clock { get; set; }
+    public ClockReading? ClockReading { get; set; }
 
-    public bool IsEmpty => Readings.Count == 0 && Clock is null;
+    public bool IsEmpty => RemainingTimes.Count == 0 && ClockReading is null;
 }

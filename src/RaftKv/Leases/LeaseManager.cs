@@ -25,30 +25,30 @@ internal sealed class LeaseManager
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly int _readingsMax;
+    private readonly int _leasesPerBatchMax;
     private readonly Lock _lock = new();
-    private readonly LocalLeaseClock _time;
+    private readonly LocalLeaseClock _localClock;
     private readonly ClusterClockEstimator _clockEstimator = new();
 
     // The term in which this member leads, or null. The leases are null until they are loaded; updates that arrive earlier are buffered.
     private Term? _term;
-    private LeaderLeaseTracker? _leases;
+    private LeaderLeaseTracker? _tracker;
     private List<Action<LeaderLeaseTracker>> _bufferedUpdates = [];
     private LeaseDeadlineHandover? _handover;
-    private TaskCompletionSource? _stopped;
+    private TaskCompletionSource? _stoppedSignal;
 
     // Requests that wait for the leases to be loaded, or for the result of an expiry.
     private List<LeaseCall> _waitingCalls = [];
     private List<LeaseCall> _unconfirmedCalls = [];
-    private bool _isConfirming;
+    private bool _isConfirmingLeadership;
     private bool _isProposalInFlight;
 
     public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
     {
         (_node, _machine, _reader, _proposer) = (node, machine, reader, proposer);
         // At most 200 KB, so that other commands do not wait long.
-        _readingsMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.BytesMax, 1, 8000);
-        _time = new LocalLeaseClock(
+        _leasesPerBatchMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.BytesMax, 1, 8000);
+        _localClock = new LocalLeaseClock(
             customLeaseTime ?? node.Time, customLeaseTime is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
     }
 
@@ -75,12 +75,12 @@ internal sealed class LeaseManager
         {
             if (LeadingTerm() is not { } term)
                 return false;
-            if (call.Id == TtlLeaseIdRange.First)
-                _leases?.BeginSweep();
-            if (_leases is null || _term != term)
+            if (call.Id == TtlLeaseIdRange.FirstId)
+                _tracker?.BeginSweep();
+            if (_tracker is null || _term != term)
                 _waitingCalls.Add(call);
             else
-                Handle(call, _leases);
+                Handle(call, _tracker);
         }
         StartDueWork();
         return true;
@@ -91,9 +91,9 @@ internal sealed class LeaseManager
     {
         lock (_lock)
         {
-            _time.Tick();
+            _localClock.Tick();
             ObserveClock();
-            _leases?.Tick();
+            _tracker?.Tick();
         }
         StartDueWork(isTick: true);
     }
@@ -104,43 +104,44 @@ internal sealed class LeaseManager
         lock (_lock)
         {
             ObserveClock();
-            if (_leases is not null)
-                _leases.Apply(changes);
+            if (_tracker is not null)
+                _tracker.Apply(changes);
             else if (_term is not null)
-                _bufferedUpdates.Add(leases => leases.Apply(changes));
+                _bufferedUpdates.Add(tracker => tracker.Apply(changes));
         }
     }
 
     /// <summary>Notes that leases have lost a key. Does nothing before the leases are loaded, because loading checks each lease.</summary>
-    public void OnKeysDetached(IReadOnlyCollection<long> leases)
+    public void OnKeysDetached(IReadOnlyCollection<long> leaseIds)
     {
         lock (_lock)
-            _leases?.OnKeysDetached(leases);
+            _tracker?.OnKeysDetached(leaseIds);
     }
 
     /// <summary>Handles a message from another member.</summary>
     public void Receive(NodeId from, LeaseClockMessage message)
     {
-        if (message is LeaseClockMessage.WallClockRequest poll)
+        if (message is LeaseClockMessage.WallClockRequest wallClockRequest)
         {
             lock (_lock)
-                _clockEstimator.Observe(poll.Index, poll.Clock, _time.Now());
-            _node.SendDatagram(from, new LeaseClockMessage.WallClockResponse(poll.Term, poll.RequestedAt, _time.WallMillis).Encode());
+                _clockEstimator.Observe(wallClockRequest.Index, wallClockRequest.Clock, _localClock.Now());
+            _node.SendDatagram(
+                from, new LeaseClockMessage.WallClockResponse(wallClockRequest.Term, wallClockRequest.RequestedAt, _localClock.WallMillis).Encode());
             return;
         }
         if (IsTermNew())
             StartDueWork();
         lock (_lock)
         {
-            ClusterTime now = _time.Now();
+            ClusterTime now = _localClock.Now();
             if (message.Term != _term?.Value)
                 return;
-            if (message is LeaseClockMessage.WallClockResponse wall)
-                _leases?.AddWallClock(from, wall.Millis, wall.RequestedAt, Voters);
-            else if (_leases is not null)
-                _leases.ApplyHandover(((LeaseClockMessage.DeadlineHandover)message).Readings, now);
+            if (message is LeaseClockMessage.WallClockResponse wallClockResponse)
+                _tracker?.AddWallClockSample(from, wallClockResponse.WallClockMillis, wallClockResponse.RequestedAt, Voters);
+            else if (_tracker is not null)
+                _tracker.ApplyHandover(((LeaseClockMessage.DeadlineHandover)message).RemainingTimes, now);
             else
-                _bufferedUpdates.Add(leases => leases.ApplyHandover(((LeaseClockMessage.DeadlineHandover)message).Readings, now));
+                _bufferedUpdates.Add(tracker => tracker.ApplyHandover(((LeaseClockMessage.DeadlineHandover)message).RemainingTimes, now));
         }
         StartDueWork();
     }
@@ -148,14 +149,14 @@ internal sealed class LeaseManager
     /// <summary>Prepares a stop. Completes when the log or the next leader has the times that only this member knows.</summary>
     public Task StopAsync()
     {
-        Task stopped;
+        Task stoppedTask;
         lock (_lock)
         {
-            stopped = (_stopped ??= new TaskCompletionSource()).Task;
-            _leases?.PrepareStop();
+            stoppedTask = (_stoppedSignal ??= new TaskCompletionSource()).Task;
+            _tracker?.PrepareStop();
         }
         StartDueWork();
-        return stopped;
+        return stoppedTask;
     }
 
     /// <summary>Whether a quorum confirms the current leader before the request timeout.</summary>
@@ -183,9 +184,9 @@ internal sealed class LeaseManager
 
     private ClusterClockRecord ObserveClock()
     {
-        ClusterClockRecord record = _machine.Clock;
+        ClusterClockRecord record = _machine.ClockRecord;
         if (_machine.IsOpen)
-            _clockEstimator.Observe(record.Index, record.Reading.Time, _time.Now());
+            _clockEstimator.Observe(record.Index, record.Reading.Time, _localClock.Now());
         return record;
     }
 
@@ -196,7 +197,7 @@ internal sealed class LeaseManager
         List<(NodeId To, LeaseClockMessage Message)>? messages = null;
         Term? newTerm = null;
         (bool shouldConfirm, bool shouldPropose) = (false, false);
-        TaskCompletionSource? stopped;
+        TaskCompletionSource? stoppedSignal;
         lock (_lock)
         {
             Term? leadingTerm = LeadingTerm();
@@ -207,30 +208,30 @@ internal sealed class LeaseManager
             }
             if (_handover is { } handover && (isTick || !handover.HasBegun))
                 messages = ContinueHandover(handover);
-            if (_leases is { } leases)
+            if (_tracker is { } tracker)
             {
                 if (HasClusterClock)
-                    leases.EnableClusterClock();
-                if (leases.NeedsPolling && (isTick || leases.HasNoWallClockSamples))
-                    messages = CreateWallClockRequests(leases);
-                if (leases.TryCompleteSweep())
-                    HandleWaitingCalls(leases);
-                shouldConfirm = !_isConfirming && _unconfirmedCalls.Count > 0;
-                shouldPropose = !_isProposalInFlight && leases.HasChangesToLog;
-                _isConfirming |= shouldConfirm;
+                    tracker.EnableClusterClock();
+                if (tracker.NeedsWallClockPolling && (isTick || tracker.HasNoWallClockSamples))
+                    messages = CreateWallClockRequests(tracker);
+                if (tracker.TryCompleteSweep())
+                    HandleWaitingCalls(tracker);
+                shouldConfirm = !_isConfirmingLeadership && _unconfirmedCalls.Count > 0;
+                shouldPropose = !_isProposalInFlight && tracker.HasChangesToLog;
+                _isConfirmingLeadership |= shouldConfirm;
                 _isProposalInFlight |= shouldPropose;
             }
-            stopped = !_isProposalInFlight && _handover is null or { IsSentOnce: true } ? _stopped : null;
+            stoppedSignal = !_isProposalInFlight && _handover is null or { IsFirstRoundSent: true } ? _stoppedSignal : null;
         }
         abortedCalls?.ForEach(static call => call.Complete(default));
         messages?.ForEach(outgoing => _node.SendDatagram(outgoing.To, outgoing.Message.Encode()));
         if (newTerm is { } term)
-            ObserveFault(LoadAsync(term));
+            ObserveFault(LoadLeasesAsync(term));
         if (shouldConfirm)
             ObserveFault(ConfirmCallsAsync());
         if (shouldPropose)
             ObserveFault(ProposeBatchesAsync());
-        stopped?.TrySetResult();
+        stoppedSignal?.TrySetResult();
     }
 
     private void ObserveFault(Task work) => work.ContinueWith(
@@ -242,10 +243,10 @@ internal sealed class LeaseManager
     // Returns the waiting requests, which must be sent again to the next leader.
     private List<LeaseCall> EndTerm()
     {
-        (List<LeaseCall> unlogged, LeaseEntry[] toHandOver) = _leases?.EndTerm() ?? ([], []);
-        List<LeaseCall> abortedCalls = [.. _waitingCalls, .. _unconfirmedCalls, .. unlogged];
-        _handover = toHandOver.Length > 0 ? new LeaseDeadlineHandover(_term!.Value, toHandOver) : null;
-        (_leases, _bufferedUpdates, _waitingCalls, _unconfirmedCalls) = (null, [], [], []);
+        (List<LeaseCall> unloggedRenewals, LeaseEntry[] leasesToHandOver) = _tracker?.EndTerm() ?? ([], []);
+        List<LeaseCall> abortedCalls = [.. _waitingCalls, .. _unconfirmedCalls, .. unloggedRenewals];
+        _handover = leasesToHandOver.Length > 0 ? new LeaseDeadlineHandover(_term!.Value, leasesToHandOver) : null;
+        (_tracker, _bufferedUpdates, _waitingCalls, _unconfirmedCalls) = (null, [], [], []);
         return abortedCalls;
     }
 
@@ -255,64 +256,65 @@ internal sealed class LeaseManager
         if (handover.IsDone || status.StopReason is not null || status.Raft.Term.Value > handover.NextTerm)
             _handover = null;
         else if (status.Raft.Term.Value == handover.NextTerm && status.Raft.Leader is var leader && leader != NodeId.None)
-            return handover.NextDatagrams(_time.Now()).ConvertAll(message => (leader, message));
+            return handover.NextDatagrams(_localClock.Now()).ConvertAll(message => (leader, message));
         return null;
     }
 
-    private List<(NodeId, LeaseClockMessage)> CreateWallClockRequests(LeaderLeaseTracker leases)
+    private List<(NodeId, LeaseClockMessage)> CreateWallClockRequests(LeaderLeaseTracker tracker)
     {
-        (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _time.Now().TotalMillis);
-        leases.AddWallClock(self, _time.WallMillis, now, voters);
-        LeaseClockMessage poll = new LeaseClockMessage.WallClockRequest(_term!.Value.Value, now, _machine.Clock.Index, leases.ClusterTime);
-        return [.. voters.Where(voter => voter != self).Select(voter => (voter, poll))];
+        (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _localClock.Now().TotalMillis);
+        tracker.AddWallClockSample(self, _localClock.WallMillis, now, voters);
+        LeaseClockMessage wallClockRequest = new LeaseClockMessage.WallClockRequest(
+            _term!.Value.Value, now, _machine.ClockRecord.Index, tracker.ClusterTime);
+        return [.. voters.Where(voter => voter != self).Select(voter => (voter, wallClockRequest))];
     }
 
-    private async Task LoadAsync(Term term)
+    private async Task LoadLeasesAsync(Term term)
     {
         TraceSuppressor.Suppress();
         try
         {
             // The barrier completes only after the leader has committed an entry of its term, so all earlier grants are then visible.
-            await _reader.BarrierAsync(CancellationToken.None).InPlace();
-            List<LeaseChange> stored = _reader.Read(LeaseRecord.ReadAll);
+            await _reader.ReadBarrierAsync(CancellationToken.None).InPlace();
+            List<LeaseChange> storedLeases = _reader.Read(LeaseRecord.ReadAll);
             lock (_lock)
             {
-                if (_term != term || _leases is not null)
+                if (_term != term || _tracker is not null)
                     return;
                 ClusterClockRecord lastClockRecord = ObserveClock();
-                LeaderLeaseTracker leases = new(_time, stored, lastClockRecord.Reading, _clockEstimator.Offset, HasClusterClock);
-                _bufferedUpdates.ForEach(apply => apply(leases));
-                (_leases, _bufferedUpdates) = (leases, []);
-                HandleWaitingCalls(leases);
+                LeaderLeaseTracker tracker = new(_localClock, storedLeases, lastClockRecord.Reading, _clockEstimator.Offset, HasClusterClock);
+                _bufferedUpdates.ForEach(apply => apply(tracker));
+                (_tracker, _bufferedUpdates) = (tracker, []);
+                HandleWaitingCalls(tracker);
             }
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // The next pass tries again, if this member still leads.
             lock (_lock)
-                _term = _term == term && _leases is null ? null : _term;
+                _term = _term == term && _tracker is null ? null : _term;
             return;
         }
         StartDueWork();
     }
 
-    private void HandleWaitingCalls(LeaderLeaseTracker leases)
+    private void HandleWaitingCalls(LeaderLeaseTracker tracker)
     {
-        List<LeaseCall> waiting = _waitingCalls;
+        List<LeaseCall> waitingCalls = _waitingCalls;
         _waitingCalls = [];
-        foreach (LeaseCall call in waiting)
+        foreach (LeaseCall call in waitingCalls)
         {
             if (!call.IsFinished)
-                Handle(call, leases);
+                Handle(call, tracker);
         }
     }
 
     // A renewal restarts the time to live now, although it is acknowledged only after a quorum has confirmed the leadership.
-    private void Handle(LeaseCall call, LeaderLeaseTracker leases)
+    private void Handle(LeaseCall call, LeaderLeaseTracker tracker)
     {
-        if (leases.MustWait(call.Id))
+        if (tracker.MustWait(call.Id))
             _waitingCalls.Add(call);
-        else if (!call.IsKeepAlive || leases.TryRenew(call))
+        else if (!call.IsKeepAlive || tracker.TryRenew(call))
             _unconfirmedCalls.Add(call);
     }
 
@@ -328,7 +330,7 @@ internal sealed class LeaseManager
                 (calls, _unconfirmedCalls, term) = (_unconfirmedCalls, [], _term);
                 if (calls.Count == 0)
                 {
-                    _isConfirming = false;
+                    _isConfirmingLeadership = false;
                     return;
                 }
             }
@@ -343,9 +345,9 @@ internal sealed class LeaseManager
         LeaderLeaseResponse[] responses = new LeaderLeaseResponse[calls.Count];
         lock (_lock)
         {
-            LeaderLeaseTracker? leases = term is not null && term == _term && term == LeadingTerm() ? _leases : null;
-            for (int i = 0; i < responses.Length && leases is not null; i++)
-                responses[i] = leases.CreateResponse(calls[i].Id);
+            LeaderLeaseTracker? tracker = term is not null && term == _term && term == LeadingTerm() ? _tracker : null;
+            for (int i = 0; i < responses.Length && tracker is not null; i++)
+                responses[i] = tracker.CreateResponse(calls[i].Id);
         }
         for (int i = 0; i < responses.Length; i++)
             calls[i].Complete(responses[i]);
@@ -353,16 +355,16 @@ internal sealed class LeaseManager
 
     private async Task ProposeBatchesAsync()
     {
-        while (NextBatch() is (var term, var leases, var batch))
+        while (NextBatch() is (var term, var tracker, var batch))
         {
             bool isApplied = await TryProposeBatchAsync(term, batch).InPlace();
             lock (_lock)
             {
                 ExpiredCount += isApplied ? batch.ExpiringLeases.Count : 0;
-                if (leases == _leases)
+                if (tracker == _tracker)
                 {
-                    leases.CompleteBatch(batch, isApplied);
-                    HandleWaitingCalls(leases);
+                    tracker.CompleteBatch(batch, isApplied);
+                    HandleWaitingCalls(tracker);
                 }
             }
             Respond(batch.WaitingRenewals, isApplied ? term : null);
@@ -375,8 +377,8 @@ internal sealed class LeaseManager
     {
         lock (_lock)
         {
-            _isProposalInFlight = _leases is { HasChangesToLog: true };
-            return _isProposalInFlight ? (_term!.Value, _leases!, _leases!.CollectBatch(_readingsMax)) : null;
+            _isProposalInFlight = _tracker is { HasChangesToLog: true };
+            return _isProposalInFlight ? (_term!.Value, _tracker!, _tracker!.CollectBatch(_leasesPerBatchMax)) : null;
         }
     }
 
@@ -388,8 +390,8 @@ internal sealed class LeaseManager
         try
         {
             if (batch.UnusedLeaseRemovals.Count > 0)
-                _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(reading => view.HasKeysOfLease(reading.Id)));
-            RecordLeaseTimesCommand command = new(term.Value, [.. batch.Readings, .. batch.UnusedLeaseRemovals], batch.Clock);
+                _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(reading => view.HasKeysOfLease(reading.LeaseId)));
+            RecordLeaseTimesCommand command = new(term.Value, [.. batch.RemainingTimes, .. batch.UnusedLeaseRemovals], batch.ClockReading);
             return (await _proposer.ProposeOnceAsync(command).InPlace()).Status == StoreCommandStatus.Applied;
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)

@@ -34,8 +34,8 @@ internal static class LeaseMessageCodec
         foreach (LeaderLeaseResponse response in responses)
         {
             writer.WriteByte((byte)response.Outcome);
-            writer.WriteVarint(response.TimeToLive);
-            writer.WriteVarint(response.Remaining);
+            writer.WriteVarint(response.TimeToLiveMillis);
+            writer.WriteVarint(response.RemainingMillis);
         }
     });
 
@@ -49,7 +49,7 @@ internal static class LeaseMessageCodec
         int count = reader.ReadCount(LeasesMax);
         List<(long, bool)> requests = [];
         List<LeaderLeaseResponse> responses = [];
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             if (kind == RequestKind)
                 requests.Add((reader.ReadInt64(), reader.ReadFlag()));

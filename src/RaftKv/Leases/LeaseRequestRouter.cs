@@ -10,20 +10,20 @@ namespace RaftKv.Leases;
 internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, TimeSpan timeout, TaskCreationOptions taskOptions)
 {
     // Datagrams in flight. Requests that arrive meanwhile are batched into the next one.
-    private const int InFlightMax = 8;
-    private const long ResendMillis = 600;
+    private const int BatchesInFlightMax = 8;
+    private const long ResendAfterMillis = 600;
 
     private readonly Lock _lock = new();
-    private readonly Queue<LocalLeaseCall> _pending = new();
-    private readonly Dictionary<long, SentBatch> _inFlight = [];
-    private readonly Dictionary<NodeId, (long Number, RemoteLeaseCallBatch Calls)[]> _incoming = [];
-    private readonly List<LocalLeaseCall> _unsent = [];
+    private readonly Queue<LocalLeaseCall> _pendingCalls = new();
+    private readonly Dictionary<long, SentBatch> _batchesInFlight = [];
+    private readonly Dictionary<NodeId, (long Number, RemoteLeaseCallBatch Calls)[]> _incomingBatchesByMember = [];
+    private readonly List<LocalLeaseCall> _unsentCalls = [];
 
     // Datagrams that were repeated, until their requests have timed out. On a slow link, every response arrives after the repetition.
     private readonly Dictionary<long, SentBatch> _resentBatches = [];
 
     // Requests that a non-leader has rejected. They wait for the next tick, because an immediate retry would spin until there is a leader.
-    private List<LocalLeaseCall> _retryNextTick = [];
+    private List<LocalLeaseCall> _callsToRetryNextTick = [];
 
     // Numbers begin at random, because a response to this member's previous process may still arrive. See LeaseRouterTests.
     private long? _lastRequestId;
@@ -34,30 +34,30 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
 
     /// <summary>Sends a request about a lease to the leader.</summary>
     /// <exception cref="RaftKvException">No leader responded before the deadline, or the member stopped.</exception>
-    public async ValueTask<LeaderLeaseResponse> RequestAsync(long id, bool isKeepAlive, CancellationToken cancellationToken)
+    public async ValueTask<LeaderLeaseResponse> RequestAsync(long leaseId, bool isKeepAlive, CancellationToken cancellationToken)
     {
         long deadline = node.Time.GetTimestamp() + (long)(timeout.TotalSeconds * node.Time.TimestampFrequency);
-        LocalLeaseCall call = new(id, isKeepAlive, deadline, taskOptions, ScheduleRetry);
+        LocalLeaseCall call = new(leaseId, isKeepAlive, deadline, taskOptions, ScheduleRetry);
         lock (_lock)
         {
             if ((_closeReason ?? manager.Fault) is { } reason)
                 throw ToRaftKvException(reason);
-            _pending.Enqueue(call);
+            _pendingCalls.Enqueue(call);
         }
         if (!manager.TryAccept(call))
             Forward(call);
-        return await call.Response.WaitAsync(cancellationToken).InPlace();
+        return await call.ResponseTask.WaitAsync(cancellationToken).InPlace();
     }
 
     /// <summary>Repeats requests without a response, and fails those past their deadline. Called several times a second.</summary>
-    public void Tick() => Resend(ResendMillis);
+    public void Tick() => Resend(ResendAfterMillis);
 
     /// <summary>Handles a datagram from another member.</summary>
     public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         (long requestId, List<(long Id, bool KeepsAlive)>? requests, List<LeaderLeaseResponse>? responses) = LeaseMessageCodec.Read(datagram);
         if (requests is not null)
-            Serve(from, requestId, requests);
+            HandleRequests(from, requestId, requests);
         else if (responses is not null)
             HandleResponses(requestId, responses);
     }
@@ -65,18 +65,18 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     /// <summary>Fails all pending requests, and rejects later ones.</summary>
     public void Close(Exception reason)
     {
-        LocalLeaseCall[] pending;
+        LocalLeaseCall[] pendingCalls;
         lock (_lock)
         {
             _closeReason ??= reason;
-            pending = [.. _pending];
-            _pending.Clear();
-            _inFlight.Clear();
+            pendingCalls = [.. _pendingCalls];
+            _pendingCalls.Clear();
+            _batchesInFlight.Clear();
             _resentBatches.Clear();
-            _unsent.Clear();
-            _retryNextTick.Clear();
+            _unsentCalls.Clear();
+            _callsToRetryNextTick.Clear();
         }
-        foreach (LocalLeaseCall call in pending)
+        foreach (LocalLeaseCall call in pendingCalls)
             call.Fail(ToRaftKvException(reason));
     }
 
@@ -102,25 +102,25 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     private bool HasPendingRequests()
     {
         lock (_lock)
-            return _inFlight.Count + _unsent.Count + _retryNextTick.Count > 0;
+            return _batchesInFlight.Count + _unsentCalls.Count + _callsToRetryNextTick.Count > 0;
     }
 
     private void Resend(long ageMillisMin)
     {
-        List<LocalLeaseCall> toResend;
-        List<LocalLeaseCall> timedOut = [];
+        List<LocalLeaseCall> callsToResend;
+        List<LocalLeaseCall> timedOutCalls = [];
         long now = node.Time.GetTimestamp();
         lock (_lock)
         {
-            (toResend, _retryNextTick) = (_retryNextTick, []);
-            toResend.AddRange(_unsent);
-            _unsent.Clear();
-            foreach ((long requestId, SentBatch batch) in _inFlight)
+            (callsToResend, _callsToRetryNextTick) = (_callsToRetryNextTick, []);
+            callsToResend.AddRange(_unsentCalls);
+            _unsentCalls.Clear();
+            foreach ((long requestId, SentBatch batch) in _batchesInFlight)
             {
                 if (node.Time.GetElapsedTime(batch.SentAt, now).TotalMilliseconds < ageMillisMin)
                     continue;
-                toResend.AddRange(batch.Calls);
-                _inFlight.Remove(requestId);
+                callsToResend.AddRange(batch.Calls);
+                _batchesInFlight.Remove(requestId);
                 _resentBatches.Add(requestId, batch);
             }
             foreach ((long requestId, SentBatch batch) in _resentBatches)
@@ -128,49 +128,49 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
                 if (node.Time.GetElapsedTime(batch.SentAt, now) > timeout)
                     _resentBatches.Remove(requestId);
             }
-            while (_pending.TryPeek(out LocalLeaseCall? oldest) && (oldest.IsFinished || oldest.Deadline <= now))
-                timedOut.Add(_pending.Dequeue());
+            while (_pendingCalls.TryPeek(out LocalLeaseCall? oldestCall) && (oldestCall.IsFinished || oldestCall.Deadline <= now))
+                timedOutCalls.Add(_pendingCalls.Dequeue());
         }
-        foreach (LocalLeaseCall call in timedOut)
+        foreach (LocalLeaseCall call in timedOutCalls)
             call.Fail(TimeoutError());
-        foreach (LocalLeaseCall call in toResend)
+        foreach (LocalLeaseCall call in callsToResend)
         {
             if (!call.IsFinished && !manager.TryAccept(call))
                 Forward(call);
         }
-        Send();
+        SendQueuedCalls();
     }
 
     private void ScheduleRetry(LocalLeaseCall call)
     {
         lock (_lock)
-            _retryNextTick.Add(call);
+            _callsToRetryNextTick.Add(call);
     }
 
     private void Forward(LocalLeaseCall call)
     {
         lock (_lock)
-            _unsent.Add(call);
+            _unsentCalls.Add(call);
         // Start following the leader only at the first request, because waiting for a leader would open a store that opens on demand.
         if (!Interlocked.Exchange(ref _isWatchingLeader, true))
             _ = ResendOnLeaderChangeAsync();
-        Send();
+        SendQueuedCalls();
     }
 
-    private void Send()
+    private void SendQueuedCalls()
     {
         while (node.Leader is { } leader && leader != node.Status.NodeId)
         {
             ReadOnlyMemory<byte> request;
             lock (_lock)
             {
-                _unsent.RemoveAll(static call => call.IsFinished);
-                if (_unsent.Count == 0 || _inFlight.Count >= InFlightMax)
+                _unsentCalls.RemoveAll(static call => call.IsFinished);
+                if (_unsentCalls.Count == 0 || _batchesInFlight.Count >= BatchesInFlightMax)
                     return;
-                List<LocalLeaseCall> calls = _unsent[..Math.Min(_unsent.Count, LeaseMessageCodec.LeasesMax)];
-                _unsent.RemoveRange(0, calls.Count);
+                List<LocalLeaseCall> calls = _unsentCalls[..Math.Min(_unsentCalls.Count, LeaseMessageCodec.LeasesMax)];
+                _unsentCalls.RemoveRange(0, calls.Count);
                 _lastRequestId = (_lastRequestId ?? node.DrawNumber() >> 1) + 1;
-                _inFlight.Add(_lastRequestId.Value, new SentBatch(calls, node.Time.GetTimestamp()));
+                _batchesInFlight.Add(_lastRequestId.Value, new SentBatch(calls, node.Time.GetTimestamp()));
                 request = LeaseMessageCodec.EncodeRequest(_lastRequestId.Value, calls);
             }
             node.SendDatagram(leader, request);
@@ -178,16 +178,16 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     }
 
     // Keeps only a sender's latest datagrams. It has few in flight, so it has already resent any older request that is still pending.
-    private void Serve(NodeId from, long requestId, List<(long Id, bool KeepsAlive)> requests)
+    private void HandleRequests(NodeId from, long requestId, List<(long Id, bool KeepsAlive)> requests)
     {
         RemoteLeaseCallBatch calls = new(requests, responses => node.SendDatagram(from, LeaseMessageCodec.EncodeResponse(requestId, responses)));
         lock (_lock)
         {
-            if (!_incoming.TryGetValue(from, out (long Number, RemoteLeaseCallBatch Calls)[]? slots))
-                _incoming.Add(from, slots = new (long, RemoteLeaseCallBatch)[2 * InFlightMax]);
-            ref (long Number, RemoteLeaseCallBatch Calls) slot = ref slots[requestId & ((2 * InFlightMax) - 1)];
-            if (slot.Calls is { } previous)
-                previous.IsFinished = true;
+            if (!_incomingBatchesByMember.TryGetValue(from, out (long Number, RemoteLeaseCallBatch Calls)[]? slots))
+                _incomingBatchesByMember.Add(from, slots = new (long, RemoteLeaseCallBatch)[2 * BatchesInFlightMax]);
+            ref (long Number, RemoteLeaseCallBatch Calls) slot = ref slots[requestId & ((2 * BatchesInFlightMax) - 1)];
+            if (slot.Calls is { } previousBatch)
+                previousBatch.IsFinished = true;
             slot = (requestId, calls);
         }
         foreach (LeaseCall call in calls.Calls)
@@ -204,7 +204,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         lock (_lock)
         {
             wasResent = _resentBatches.Remove(requestId, out batch);
-            if (!(wasResent || _inFlight.Remove(requestId, out batch)) || batch!.Calls.Count != responses.Count)
+            if (!(wasResent || _batchesInFlight.Remove(requestId, out batch)) || batch!.Calls.Count != responses.Count)
                 return;
         }
         for (int i = 0; i < responses.Count; i++)
@@ -212,7 +212,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             if (!wasResent || responses[i].Outcome != LeaseOutcome.Retry)
                 batch.Calls[i].Complete(responses[i]);
         }
-        Send();
+        SendQueuedCalls();
     }
 
     private RaftKvException TimeoutError()
@@ -233,7 +233,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     {
         Error = reason switch
         {
-            RaftKvException known => known.Error,
+            RaftKvException raftKvException => raftKvException.Error,
             ObjectDisposedException => RaftKvError.Stopped,
             _ => RaftKvError.Faulted,
         },

@@ -11,8 +11,8 @@ internal sealed class LeaseTable
 
     // A renewal leaves the lease's item in its priority queue. The lease is rescheduled when that item is due.
     private readonly Dictionary<long, LeaseEntry> _leases = [];
-    private readonly PriorityQueue<LeaseEntry, long> _byRunningTime = new();
-    private readonly PriorityQueue<LeaseEntry, long> _byTotalTime = new();
+    private readonly PriorityQueue<LeaseEntry, long> _dueQueueByUptime = new();
+    private readonly PriorityQueue<LeaseEntry, long> _dueQueueByTotalTime = new();
 
     public int Count => _leases.Count;
 
@@ -40,18 +40,21 @@ internal sealed class LeaseTable
     /// <summary>Applies a change from the state machine. A change that the table already has is ignored.</summary>
     public void Apply(in LeaseChange change, ClusterTime now, ClusterTime clock, bool isInherited)
     {
-        LeaseEntry? existing = Find(change.Id);
-        if (change.Record is { } record && existing?.GrantIndex == record.GrantIndex)
+        LeaseEntry? existingEntry = Find(change.Id);
+        if (change.Record is { } record && existingEntry?.GrantIndex == record.GrantIndex)
             return;
-        if (existing is not null)
+        if (existingEntry is not null)
         {
-            SetLoggedDeadline(existing, LeaseEntry.NoDeadline);
-            existing.QueuedDueTime = null;
+            SetLoggedDeadline(existingEntry, LeaseEntry.NoDeadline);
+            existingEntry.QueuedDueTime = null;
             _leases.Remove(change.Id);
         }
-        if (change.Record is { } granted)
+        if (change.Record is { } grantedRecord)
         {
-            LeaseEntry entry = new(change.Id, granted, now.MillisForLease(change.Id), clock.MillisForLease(change.Id)) { IsInherited = isInherited };
+            LeaseEntry entry = new(change.Id, grantedRecord, now.MillisForLease(change.Id), clock.MillisForLease(change.Id))
+            {
+                IsInherited = isInherited,
+            };
             _leases.Add(change.Id, entry);
             LoggedDeadlineCount += entry.LoggedDeadline == LeaseEntry.NoDeadline ? 0 : 1;
             Schedule(entry);
@@ -71,21 +74,21 @@ internal sealed class LeaseTable
         if (entry.QueuedDueTime <= dueAt)
             return;
         entry.QueuedDueTime = dueAt;
-        PriorityQueue<LeaseEntry, long> queue = entry.ExpiresDuringDowntime ? _byTotalTime : _byRunningTime;
+        PriorityQueue<LeaseEntry, long> queue = entry.ExpiresDuringDowntime ? _dueQueueByTotalTime : _dueQueueByUptime;
         queue.Enqueue(entry, dueAt);
         if (queue.Count > (2 * Count) + OutdatedItemsMin)
             DropOutdated(queue);
     }
 
-    public bool IsDue(ClusterTime now) => IsDue(_byRunningTime, now.UptimeMillis) || HasExpiringKeysDue(now.TotalMillis);
+    public bool IsDue(ClusterTime now) => IsDue(_dueQueueByUptime, now.UptimeMillis) || HasExpiringKeysDue(now.TotalMillis);
 
-    public bool HasExpiringKeysDue(long totalTime) => IsDue(_byTotalTime, totalTime);
+    public bool HasExpiringKeysDue(long totalTime) => IsDue(_dueQueueByTotalTime, totalTime);
 
     /// <summary>Removes the next lease that is due from its queue. Returns null if none is due.</summary>
-    public LeaseEntry? TakeDue(ClusterTime now)
+    public LeaseEntry? TakeDueLease(ClusterTime now)
     {
-        LeaseEntry? entry = IsDue(_byRunningTime, now.UptimeMillis) ? _byRunningTime.Dequeue()
-            : HasExpiringKeysDue(now.TotalMillis) ? _byTotalTime.Dequeue()
+        LeaseEntry? entry = IsDue(_dueQueueByUptime, now.UptimeMillis) ? _dueQueueByUptime.Dequeue()
+            : HasExpiringKeysDue(now.TotalMillis) ? _dueQueueByTotalTime.Dequeue()
             : null;
         entry?.QueuedDueTime = null;
         return entry;
@@ -104,8 +107,8 @@ internal sealed class LeaseTable
 
     private static void DropOutdated(PriorityQueue<LeaseEntry, long> queue)
     {
-        (LeaseEntry, long)[] current = [.. queue.UnorderedItems.Where(static item => item.Element.QueuedDueTime == item.Priority).Distinct()];
+        (LeaseEntry, long)[] currentItems = [.. queue.UnorderedItems.Where(static item => item.Element.QueuedDueTime == item.Priority).Distinct()];
         queue.Clear();
-        queue.EnqueueRange(current);
+        queue.EnqueueRange(currentItems);
     }
 }

@@ -9,21 +9,21 @@ namespace RaftKv.Leases;
 internal sealed class LocalLeaseCall(
     long id, bool isKeepAlive, long deadline, TaskCreationOptions taskOptions, Action<LocalLeaseCall> retry) : LeaseCall(id, isKeepAlive)
 {
-    private readonly TaskCompletionSource<LeaderLeaseResponse> _response = new(taskOptions);
+    private readonly TaskCompletionSource<LeaderLeaseResponse> _responseSource = new(taskOptions);
 
-    public Task<LeaderLeaseResponse> Response => _response.Task;
+    public Task<LeaderLeaseResponse> ResponseTask => _responseSource.Task;
 
     public long Deadline => deadline;
 
-    public override bool IsFinished => _response.Task.IsCompleted;
+    public override bool IsFinished => _responseSource.Task.IsCompleted;
 
     public override void Complete(in LeaderLeaseResponse response)
     {
         if (response.Outcome == LeaseOutcome.Retry)
             retry(this);
         else
-            _response.TrySetResult(response);
+            _responseSource.TrySetResult(response);
     }
 
-    public void Fail(Exception reason) => _response.TrySetException(reason);
+    public void Fail(Exception reason) => _responseSource.TrySetException(reason);
 }

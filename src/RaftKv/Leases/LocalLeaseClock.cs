@@ -22,13 +22,13 @@ internal sealed class LocalLeaseClock(TimeProvider time, TimeProvider? systemClo
     // How much two clocks that run together may differ in one step.
     private const long SkewMillisMax = 50;
 
-    private readonly long _start = time.GetTimestamp();
-    private long _systemReadAt = systemClock?.GetTimestamp() ?? 0;
+    private readonly long _startedAt = time.GetTimestamp();
+    private long _systemClockReadAt = systemClock?.GetTimestamp() ?? 0;
     private ClusterTime _now;
-    private int _ticksToWait;
+    private int _ticksUntilExpiryAllowed;
 
     /// <summary>False just after a pause, so that the renewals that arrived meanwhile are handled before any lease expires.</summary>
-    public bool MayExpire => _ticksToWait == 0;
+    public bool MayExpireLeases => _ticksUntilExpiryAllowed == 0;
 
     /// <summary>The wall clock, in milliseconds since 1970.</summary>
     public long WallMillis => Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds());
@@ -37,14 +37,14 @@ internal sealed class LocalLeaseClock(TimeProvider time, TimeProvider? systemClo
     public ClusterTime Now()
     {
         // Measured from the start, because rounding each step would lose time under frequent calls.
-        long elapsedMillis = (long)time.GetElapsedTime(_start).TotalMilliseconds - _now.TotalMillis;
+        long elapsedMillis = (long)time.GetElapsedTime(_startedAt).TotalMilliseconds - _now.TotalMillis;
         bool wasAdvancedManually = WasAdvancedManually(elapsedMillis);
         if (elapsedMillis <= 0)
             return _now;
         bool wasPaused = !wasAdvancedManually && elapsedMillis > PauseThresholdMillis;
         // Do not extend a wait that is running, so that a process that is late for every pass still expires leases at every second pass.
-        if (wasPaused && _ticksToWait == 0)
-            _ticksToWait = 2;
+        if (wasPaused && _ticksUntilExpiryAllowed == 0)
+            _ticksUntilExpiryAllowed = 2;
         return _now += new ClusterTime(!hasLeader() ? 0 : wasPaused ? PauseThresholdMillis : elapsedMillis, elapsedMillis);
     }
 
@@ -52,14 +52,14 @@ internal sealed class LocalLeaseClock(TimeProvider time, TimeProvider? systemClo
     public void Tick()
     {
         Now();
-        _ticksToWait = Math.Max(0, _ticksToWait - 1);
+        _ticksUntilExpiryAllowed = Math.Max(0, _ticksUntilExpiryAllowed - 1);
     }
 
     private bool WasAdvancedManually(long elapsedMillis)
     {
         if (systemClock is null)
             return false;
-        (long before, _systemReadAt) = (_systemReadAt, systemClock.GetTimestamp());
-        return Math.Abs(elapsedMillis - systemClock.GetElapsedTime(before, _systemReadAt).TotalMilliseconds) > SkewMillisMax;
+        (long previousReadAt, _systemClockReadAt) = (_systemClockReadAt, systemClock.GetTimestamp());
+        return Math.Abs(elapsedMillis - systemClock.GetElapsedTime(previousReadAt, _systemClockReadAt).TotalMilliseconds) > SkewMillisMax;
     }
 }

@@ -4,14 +4,14 @@ namespace RaftKv.Leases;
 internal sealed class RemoteLeaseCallBatch
 {
     private readonly LeaderLeaseResponse[] _responses;
-    private readonly Action<IReadOnlyList<LeaderLeaseResponse>> _reply;
+    private readonly Action<IReadOnlyList<LeaderLeaseResponse>> _sendResponses;
     private int _pendingCount;
 
-    public RemoteLeaseCallBatch(List<(long Id, bool KeepsAlive)> requests, Action<IReadOnlyList<LeaderLeaseResponse>> reply)
+    public RemoteLeaseCallBatch(List<(long Id, bool KeepsAlive)> requests, Action<IReadOnlyList<LeaderLeaseResponse>> sendResponses)
     {
         _responses = new LeaderLeaseResponse[requests.Count];
         _pendingCount = requests.Count;
-        _reply = reply;
+        _sendResponses = sendResponses;
         Calls = [.. requests.Select((request, index) => new RemoteLeaseCall(this, index, request.Id, request.KeepsAlive))];
     }
 
@@ -24,7 +24,7 @@ internal sealed class RemoteLeaseCallBatch
     {
         _responses[index] = response;
         if (Interlocked.Decrement(ref _pendingCount) == 0)
-            _reply(_responses);
+            _sendResponses(_responses);
     }
 
     private sealed class RemoteLeaseCall(RemoteLeaseCallBatch batch, int index, long id, bool isKeepAlive) : LeaseCall(id, isKeepAlive)

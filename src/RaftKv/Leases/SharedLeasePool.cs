@@ -41,7 +41,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     /// <param name="forceNew">Whether the last lease for that time was found to be gone.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<long> AssignLeaseAsync(ExpiringPut put, bool forceNew, CancellationToken cancellationToken) =>
-        (await AssignLease(put, forceNew).Grant.WaitAsync(cancellationToken).InPlace()).Id;
+        (await AssignLease(put, forceNew).GrantTask.WaitAsync(cancellationToken).InPlace()).Id;
 
     /// <summary>Runs a write whose puts have times to live.</summary>
     /// <param name="puts">Each put that has a time to live.</param>
@@ -54,68 +54,69 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         for (int attempt = 1; ; attempt++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            SharedLease[] assigned = [.. puts.Select(put => AssignLease(put, forceNew: false))];
-            long[] ids = await deadline.WithDeadline(WaitForGrantsAsync(assigned, cancellationToken), WriteOutcome.NotApplied).InPlace();
+            SharedLease[] assignedLeases = [.. puts.Select(put => AssignLease(put, forceNew: false))];
+            long[] leaseIds = await deadline.WithDeadline(WaitForGrantsAsync(assignedLeases, cancellationToken), WriteOutcome.NotApplied).InPlace();
             try
             {
-                T result = await deadline.WithDeadline(write(ids), WriteOutcome.Unknown).InPlace();
-                await RenewAsync(ids, deadline, cancellationToken).InPlace();
+                T result = await deadline.WithDeadline(write(leaseIds), WriteOutcome.Unknown).InPlace();
+                await RenewAsync(leaseIds, deadline, cancellationToken).InPlace();
                 return result;
             }
             catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
             {
-                await RenewAsync(ids, deadline, cancellationToken).InPlace();
+                await RenewAsync(leaseIds, deadline, cancellationToken).InPlace();
                 throw;
             }
-            catch (RaftKvException notFound) when (notFound is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
+            catch (RaftKvException leaseNotFoundError)
+                when (leaseNotFoundError is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
             {
                 // If all shared leases still exist, the missing lease is one that the caller specified.
-                if (await RenewAsync(ids, deadline, cancellationToken).InPlace())
+                if (await RenewAsync(leaseIds, deadline, cancellationToken).InPlace())
                     throw;
                 if (attempt == AttemptsMax)
-                    throw TimeoutError(notFound);
+                    throw TimeoutError(leaseNotFoundError);
             }
             catch (RaftKvException denied) when (denied is { Error: RaftKvError.AccessDenied, Outcome: WriteOutcome.NotApplied })
             {
                 // Retry with new leases. A put needs permissions for all keys of its lease, and the user may have lost access to one of them.
-                if (!ForgetIfUsedByOthers(assigned) || attempt == AttemptsMax)
+                if (!ForgetIfUsedByOthers(assignedLeases) || attempt == AttemptsMax)
                     throw;
             }
         }
     }
 
-    private static RaftKvException TimeoutError(RaftKvException notFound) => new(
+    private static RaftKvException TimeoutError(RaftKvException leaseNotFoundError) => new(
         $"Nothing was written, because each of {AttemptsMax} attempts took longer than the write's TimeToLive or one minute. Try again, "
         + "or use a longer TimeToLive.",
-        WriteOutcome.NotApplied, inner: notFound)
+        WriteOutcome.NotApplied, inner: leaseNotFoundError)
     {
         Error = RaftKvError.Timeout,
     };
 
     private SharedLease AssignLease(ExpiringPut put, bool forceNew)
     {
-        long millis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
-        long roundingStepMillis = 1L << BitOperations.Log2((ulong)(RoundingStepMillisBase + (millis / RoundingStepDivisor)));
-        long roundedMillis = (millis + roundingStepMillis - 1) / roundingStepMillis * roundingStepMillis;
+        long timeToLiveMillis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
+        long roundingStepMillis = 1L << BitOperations.Log2((ulong)(RoundingStepMillisBase + (timeToLiveMillis / RoundingStepDivisor)));
+        long roundedMillis = (timeToLiveMillis + roundingStepMillis - 1) / roundingStepMillis * roundingStepMillis;
         lock (_lock)
         {
-            if (forceNew || !_leasesByTimeToLive.TryGetValue(roundedMillis, out SharedLease? shared) || shared.Grant.IsFaulted
-                || shared.KeyHashes.Count == KeysPerLeaseMax
-                || IsClosedToNewKeys(shared))
+            if (forceNew || !_leasesByTimeToLive.TryGetValue(roundedMillis, out SharedLease? sharedLease) || sharedLease.GrantTask.IsFaulted
+                || sharedLease.KeyHashes.Count == KeysPerLeaseMax
+                || IsClosedToNewKeys(sharedLease))
             {
                 Prune();
                 TimeSpan timeToLive = TimeSpan.FromMilliseconds(
                     Math.Min(roundedMillis + roundingStepMillis, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
-                _leasesByTimeToLive[roundedMillis] = shared = new SharedLease(
+                _leasesByTimeToLive[roundedMillis] = sharedLease = new SharedLease(
                     time.GetTimestamp(), TimeSpan.FromMilliseconds(roundingStepMillis), GrantAsync(timeToLive));
             }
-            shared.KeyHashes.Add(put.KeyHash);
-            shared.PutCount++;
-            return shared;
+            sharedLease.KeyHashes.Add(put.KeyHash);
+            sharedLease.PutCount++;
+            return sharedLease;
         }
     }
 
-    private bool IsClosedToNewKeys(SharedLease shared) => time.GetElapsedTime(shared.GrantSentAt) >= shared.ReuseWindow;
+    private bool IsClosedToNewKeys(SharedLease sharedLease) => time.GetElapsedTime(sharedLease.GrantSentAt) >= sharedLease.ReuseWindow;
 
     private void Prune()
     {
@@ -142,31 +143,32 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         }
     }
 
-    private bool ForgetIfUsedByOthers(SharedLease[] assigned)
+    private bool ForgetIfUsedByOthers(SharedLease[] assignedLeases)
     {
         lock (_lock)
         {
-            foreach (SharedLease shared in assigned)
-                shared.PutCount--;
-            long[] usedLeaseIds = [.. assigned.Where(static shared => shared.PutCount > 0).Select(static shared => shared.Id)];
+            foreach (SharedLease sharedLease in assignedLeases)
+                sharedLease.PutCount--;
+            long[] usedLeaseIds =
+                [.. assignedLeases.Where(static sharedLease => sharedLease.PutCount > 0).Select(static sharedLease => sharedLease.Id)];
             foreach (long id in usedLeaseIds)
-                Forget(id);
+                ForgetLease(id);
             return usedLeaseIds.Length > 0;
         }
     }
 
-    private void Forget(long id)
+    private void ForgetLease(long id)
     {
         foreach (long roundedMillis in _leasesByTimeToLive.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
             _leasesByTimeToLive.Remove(roundedMillis);
     }
 
-    private static async ValueTask<long[]> WaitForGrantsAsync(SharedLease[] assigned, CancellationToken cancellationToken)
+    private static async ValueTask<long[]> WaitForGrantsAsync(SharedLease[] assignedLeases, CancellationToken cancellationToken)
     {
         try
         {
-            Task<LeaseGrant[]> grants = Task.WhenAll(Array.ConvertAll(assigned, static shared => shared.Grant));
-            return Array.ConvertAll(await grants.WaitAsync(cancellationToken).InPlace(), static grant => grant.Id);
+            Task<LeaseGrant[]> grantsTask = Task.WhenAll(Array.ConvertAll(assignedLeases, static sharedLease => sharedLease.GrantTask));
+            return Array.ConvertAll(await grantsTask.WaitAsync(cancellationToken).InPlace(), static grant => grant.Id);
         }
         catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
         {
@@ -178,8 +180,8 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
 
     // After a write, this restarts the time to live on the leader, regardless of the write's duration and the local clock. Returns whether all leases
     // were renewed.
-    private async ValueTask<bool> RenewAsync(long[] ids, StoreCallDeadline deadline, CancellationToken cancellationToken) =>
-        !(await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
+    private async ValueTask<bool> RenewAsync(long[] leaseIds, StoreCallDeadline deadline, CancellationToken cancellationToken) =>
+        !(await Task.WhenAll([.. leaseIds.Distinct().Select(id => RenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
 
     private async Task<bool> RenewAsync(long id, StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
@@ -188,10 +190,10 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
             await deadline.WithDeadline(leases.KeepAliveAsync(id, cancellationToken), WriteOutcome.Unknown).InPlace();
             return true;
         }
-        catch (RaftKvException notFound) when (notFound.Error == RaftKvError.LeaseNotFound)
+        catch (RaftKvException leaseNotFoundError) when (leaseNotFoundError.Error == RaftKvError.LeaseNotFound)
         {
             lock (_lock)
-                Forget(id);
+                ForgetLease(id);
             return false;
         }
         catch (RaftKvException)
@@ -201,13 +203,13 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         }
     }
 
-    private sealed record SharedLease(long GrantSentAt, TimeSpan ReuseWindow, Task<LeaseGrant> Grant)
+    private sealed record SharedLease(long GrantSentAt, TimeSpan ReuseWindow, Task<LeaseGrant> GrantTask)
     {
         public HashSet<int> KeyHashes { get; } = [];
 
         /// <summary>How many puts have taken the lease, except those that were denied.</summary>
         public long PutCount { get; set; }
 
-        public long Id => Grant.IsCompletedSuccessfully ? Grant.Result.Id : 0;
+        public long Id => GrantTask.IsCompletedSuccessfully ? GrantTask.Result.Id : 0;
     }
 }

@@ -29,7 +29,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
     {
         (_node, _reader, _proposer) = (node, reader, proposer);
         _manager = new LeaseManager(node, machine, reader, proposer, customLeaseTime);
-        _router = new LeaseRequestRouter(node, _manager, node.CallTimeout.Duration, machine.WaiterOptions);
+        _router = new LeaseRequestRouter(node, _manager, node.CallTimeout.Duration, machine.WaiterTaskOptions);
         SweepGate = new ExpiredKeySweepGate(node, reader, _router);
         machine.LeasesChanged += _manager.OnLeasesChanged;
         machine.KeysDetached += _manager.OnKeysDetached;
@@ -59,24 +59,24 @@ internal sealed class StoreLeases : ILeases, IDisposable
     /// <summary>Saves the times that only this member knows, before it stops. If that takes too long, leases last longer, as after a crash.</summary>
     public async Task SaveDeadlinesAsync(TimeSpan timeout)
     {
-        Task saved = _manager.StopAsync();
-        if (!saved.IsCompleted && timeout > TimeSpan.Zero)
-            await Task.WhenAny(saved.WaitAsync(timeout < StopTimeout ? timeout : StopTimeout, _node.Time)).InPlace();
+        Task saveTask = _manager.StopAsync();
+        if (!saveTask.IsCompleted && timeout > TimeSpan.Zero)
+            await Task.WhenAny(saveTask.WaitAsync(timeout < StopTimeout ? timeout : StopTimeout, _node.Time)).InPlace();
     }
 
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
     {
-        long millis = MillisecondsOf(timeToLive);
+        long timeToLiveMillis = MillisecondsOf(timeToLive);
         while (true)
         {
             long lease = id == 0 ? TtlLeaseIdRange.MapOutsideRange(_node.DrawNumber()) : id;
-            StoreResult result = await _proposer.ProposeAsync(new GrantLeaseCommand(lease, millis), cancellationToken).InPlace();
+            StoreResult result = await _proposer.ProposeAsync(new GrantLeaseCommand(lease, timeToLiveMillis), cancellationToken).InPlace();
             if (id == 0 && result.Status == StoreCommandStatus.LeaseTaken)
                 continue;
             StoreProposer.EnsureApplied(result);
             if (_customClockTimer is not null)
                 await WaitUntilTrackedAsync(lease, cancellationToken).InPlace();
-            return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromMilliseconds(millis), Revision = result.Revision };
+            return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromMilliseconds(timeToLiveMillis), Revision = result.Revision };
         }
     }
 
@@ -87,8 +87,8 @@ internal sealed class StoreLeases : ILeases, IDisposable
         LeaderLeaseResponse response = await deadline.WithDeadline(
             _router.RequestAsync(id, isKeepAlive: true, cancellationToken), WriteOutcome.Unknown).InPlace();
         if (response.Outcome == LeaseOutcome.NotFound)
-            throw StoreProposer.LeaseNotFound(id);
-        return new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLive) };
+            throw StoreProposer.LeaseNotFoundError(id);
+        return new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLiveMillis) };
     }
 
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
@@ -105,21 +105,21 @@ internal sealed class StoreLeases : ILeases, IDisposable
         IReadOnlyList<ReadOnlyMemory<byte>> keys = [];
         if (withKeys)
         {
-            await deadline.WithDeadline(_reader.BarrierAsync(cancellationToken)).InPlace();
+            await deadline.WithDeadline(_reader.ReadBarrierAsync(cancellationToken)).InPlace();
             keys = _reader.Read(snapshot => snapshot.KeysOfLease(id));
         }
         return new LeaseStatus
         {
             Id = id,
-            TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLive),
-            Remaining = TimeSpan.FromMilliseconds(response.Remaining),
+            TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLiveMillis),
+            Remaining = TimeSpan.FromMilliseconds(response.RemainingMillis),
             Keys = keys,
         };
     }
 
     public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
     {
-        await _reader.BarrierAsync(cancellationToken).InPlace();
+        await _reader.ReadBarrierAsync(cancellationToken).InPlace();
         return _reader.Read(static snapshot => LeaseRecord.ReadAll(snapshot).ConvertAll(static lease => lease.Id));
     }
 
@@ -161,11 +161,11 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     // Waits until the leader tracks the lease. A new leader loads the leases shortly after its election, and would miss time that a test skips
     // earlier.
-    private async ValueTask WaitUntilTrackedAsync(long lease, CancellationToken cancellationToken)
+    private async ValueTask WaitUntilTrackedAsync(long leaseId, CancellationToken cancellationToken)
     {
         try
         {
-            await _router.RequestAsync(lease, isKeepAlive: false, cancellationToken).InPlace();
+            await _router.RequestAsync(leaseId, isKeepAlive: false, cancellationToken).InPlace();
         }
         catch (RaftKvException)
         {

@@ -9,28 +9,28 @@ internal sealed class UnusedLeaseTracker(LeaseTable table)
     // Only leases that were idle this long are removed. Writers renew a lease after each write, and must repeat a write whose lease was removed.
     private const long IdleMillisMin = 60_000;
 
-    private readonly HashSet<long> _queued = [];
-    private readonly PriorityQueue<long, long> _byIdleTime = new();
+    private readonly HashSet<long> _queuedLeaseIds = [];
+    private readonly PriorityQueue<long, long> _leaseIdsByIdleTime = new();
 
     /// <summary>Notes that a lease may have no keys. Other kinds of leases are ignored.</summary>
-    public void Add(long id)
+    public void Add(long leaseId)
     {
-        if (table.Find(id) is { ExpiresDuringDowntime: true } entry && _queued.Add(id))
-            _byIdleTime.Enqueue(id, IdleAt(entry));
+        if (table.Find(leaseId) is { ExpiresDuringDowntime: true } entry && _queuedLeaseIds.Add(leaseId))
+            _leaseIdsByIdleTime.Enqueue(leaseId, IdleAt(entry));
     }
 
     /// <summary>Removes and returns a lease that is idle at a local total time. Returns null if there is none.</summary>
-    public LeaseEntry? TakeIdle(long now)
+    public LeaseEntry? TakeIdleLease(long now)
     {
-        while (_byIdleTime.TryPeek(out long id, out long idleAt) && idleAt <= now)
+        while (_leaseIdsByIdleTime.TryPeek(out long leaseId, out long idleAt) && idleAt <= now)
         {
-            _queued.Remove(_byIdleTime.Dequeue());
-            if (table.Find(id) is { } entry && IdleAt(entry) <= now)
+            _queuedLeaseIds.Remove(_leaseIdsByIdleTime.Dequeue());
+            if (table.Find(leaseId) is { } entry && IdleAt(entry) <= now)
                 return entry;
-            Add(id);
+            Add(leaseId);
         }
         return null;
     }
 
-    private static long IdleAt(LeaseEntry entry) => entry.Deadline - entry.TimeToLive + IdleMillisMin;
+    private static long IdleAt(LeaseEntry entry) => entry.Deadline - entry.TimeToLiveMillis + IdleMillisMin;
 }

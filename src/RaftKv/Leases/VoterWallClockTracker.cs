@@ -37,32 +37,33 @@ internal sealed class VoterWallClockTracker(ClockReading lastReading, long offse
     public bool HasUnloggedChange { get; private set; }
 
     /// <summary>Whether a quorum has responded in this term.</summary>
-    public bool HasQuorum => ResponseCount >= Quorum;
+    public bool HasQuorum => ResponseCount >= QuorumSize;
 
-    /// <summary>Whether the voters that have not responded can no longer change <see cref="Downtime"/> much.</summary>
+    /// <summary>Whether the voters that have not responded can no longer change <see cref="DowntimeMillis"/> much.</summary>
     public bool IsDowntimeFinal => ResponseCount == _initialVoters.Length
-        || (DowntimeByVoter() is var downtimes && downtimes.Count >= Quorum && downtimes.Max() - Downtime <= DowntimeToleranceMillis);
+        || (DowntimeByVoter() is var downtimes && downtimes.Count >= QuorumSize && downtimes.Max() - DowntimeMillis <= DowntimeToleranceMillis);
 
     /// <summary>The time that the cluster's clock has missed, according to at least a quorum of the voters.</summary>
-    public long Downtime => Math.Max(0, DowntimeByVoter().OrderDescending().ElementAtOrDefault(Quorum - 1));
+    public long DowntimeMillis => Math.Max(0, DowntimeByVoter().OrderDescending().ElementAtOrDefault(QuorumSize - 1));
 
-    private int Quorum => (_initialVoters.Length / 2) + 1;
+    private int QuorumSize => (_initialVoters.Length / 2) + 1;
 
     private int ResponseCount => _initialVoters.Count(_firstOffsets.ContainsKey);
 
     /// <summary>Records a wall clock that was read between two local total times, and drops the samples of former voters.</summary>
-    public void Add(NodeId member, long wallMillis, long requestedAt, long now, NodeId[] voters)
+    public void AddSample(NodeId member, long wallMillis, long requestedAt, long now, NodeId[] voters)
     {
         if (_initialVoters.Length == 0)
             _initialVoters = voters;
         _firstOffsets.TryAdd(member, wallMillis - now);
-        if (!_samples.TryGetValue(member, out (long Ahead, long RequestedAt) known)
-            || (requestedAt >= known.RequestedAt && now - requestedAt <= RoundTripMillisMax))
+        if (!_samples.TryGetValue(member, out (long Ahead, long RequestedAt) previousSample)
+            || (requestedAt >= previousSample.RequestedAt && now - requestedAt <= RoundTripMillisMax))
             _samples[member] = (wallMillis - requestedAt, requestedAt);
         foreach (NodeId formerVoter in _samples.Keys.Except(voters).ToArray())
             _samples.Remove(formerVoter);
         HasUnloggedChange = _samples.Any(
-            sample => !_loggedOffsets.TryGetValue(sample.Key, out long logged) || Math.Abs(sample.Value.Ahead - logged) > RoundTripMillisMax);
+            sample =>
+                !_loggedOffsets.TryGetValue(sample.Key, out long loggedOffset) || Math.Abs(sample.Value.Ahead - loggedOffset) > RoundTripMillisMax);
     }
 
     /// <summary>Drops the samples when polling stops, because the clocks may be set before they are needed again.</summary>
@@ -78,15 +79,16 @@ internal sealed class VoterWallClockTracker(ClockReading lastReading, long offse
     // The downtime that each voter reports.
     private List<long> DowntimeByVoter()
     {
-        NodeId[] responded = [.. _initialVoters.Where(_firstOffsets.ContainsKey)];
+        NodeId[] respondingVoters = [.. _initialVoters.Where(_firstOffsets.ContainsKey)];
         List<long> downtimes =
-            [.. lastReading.WallClocks.Where(clock => responded.Contains(clock.Member)).Select(clock => DowntimeSince(clock.Member, clock.Millis))];
-        if (downtimes.Count == 0 || lastReading.WallClocks.Count < Quorum)
+            [.. lastReading.WallClocks.Where(clock => respondingVoters.Contains(clock.Member)).Select(
+                clock => DowntimeSince(clock.Member, clock.Millis))];
+        if (downtimes.Count == 0 || lastReading.WallClocks.Count < QuorumSize)
             return downtimes;
         // A voter without a stored reading is compared with the highest stored one. That comparison includes the constant errors of both clocks, so
         // it may only confirm downtime that another voter has measured on its own clock.
         (long highestWallMillis, long measuredDowntime) = (lastReading.WallClocks.Max(static clock => clock.Millis), downtimes.Max());
-        foreach (NodeId voter in responded.Except(lastReading.WallClocks.Select(static clock => clock.Member)))
+        foreach (NodeId voter in respondingVoters.Except(lastReading.WallClocks.Select(static clock => clock.Member)))
             downtimes.Add(Math.Min(measuredDowntime, DowntimeSince(voter, highestWallMillis)));
         return downtimes;
     }

@@ -15,7 +15,7 @@ internal sealed class CommandRunner
 
     private readonly MvccWriteTransaction _transaction;
     private readonly SessionTable _sessions;
-    private readonly OperationRunner _operations;
+    private readonly OperationRunner _operationRunner;
     private readonly StoredRecordTable _records;
     private readonly MetadataChangeJournal? _journal;
 
@@ -41,7 +41,7 @@ internal sealed class CommandRunner
         Leases = new StoredLeaseTable(transaction, throwIfAborted);
         _records = new StoredRecordTable(transaction);
         StoreBatch batch = new(transaction, Leases, throwIfAborted) { Journal = journal };
-        _operations = new OperationRunner(batch, batch) { ResponseBytesLeft = responseBytesMax };
+        _operationRunner = new OperationRunner(batch, batch) { ResponseBytesLeft = responseBytesMax };
     }
 
     public StoredLeaseTable Leases { get; }
@@ -78,7 +78,7 @@ internal sealed class CommandRunner
         if (TryApplyPlainPut(entry, out StoreResult putResult))
             return putResult;
         if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out SessionStamp stamp) != OperationStatus.Done)
-            return _operations.Refuse(StoreCommandStatus.Malformed, 0);
+            return _operationRunner.Refuse(StoreCommandStatus.Malformed, 0);
         if (command is ChangeRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
             (TouchesRecords, TransientValueRules) = (true, null);
         if (command is WriteBlobsCommand or LoadBackupCommand)
@@ -86,7 +86,7 @@ internal sealed class CommandRunner
         long revision = _transaction.Revision;
         Leases.CurrentCommand = (entry.Position.Index.Value, entry.Format);
         int leaseChangeIndex = Leases.Changes.Count;
-        StoreResult result = stamp.Session == 0
+        StoreResult result = stamp.SessionId == 0
             ? Run(command!, entry, isAwaited, hasSession: false)
             : RunDeduplicated(command!, stamp, entry, isAwaited);
         if (command!.ReserveUse == SpaceReserveUse.FreesSpace && _transaction.Revision > revision)
@@ -100,83 +100,86 @@ internal sealed class CommandRunner
     private bool TryApplyPlainPut(in Command entry, out StoreResult result)
     {
         result = default;
-        if (Alarms.Current.Count > 0 || !CommandCodec.TryReadPut(
+        if (Alarms.ActiveAlarms.Count > 0 || !CommandCodec.TryReadPut(
                 entry.Payload, entry.Format, out SessionStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
             || key.Length > MvccStore.KeyBytesMax)
         {
             return false;
         }
-        Session? session = stamp.Session == 0 ? null : _sessions.Find(stamp.Session);
-        if (stamp.Session != 0 && (session is null || stamp.Sequence <= session[stamp.Slot].Sequence))
+        Session? session = stamp.SessionId == 0 ? null : _sessions.Find(stamp.SessionId);
+        if (stamp.SessionId != 0 && (session is null || stamp.Sequence <= session[stamp.Slot].Sequence))
             return false;
         long revision = _transaction.Put(key.Span, value.Span);
         _journal?.AddPutIfEmpty(key.Span, value.Span, revision);
-        result = _operations.Put();
+        result = _operationRunner.Put();
         if (session is not null)
-            _sessions.Set(session, stamp.Slot, SessionSlot.Of(stamp.Sequence, result), entry.Position.Index.Value, _transaction);
+            _sessions.SetSlot(session, stamp.Slot, SessionSlot.Of(stamp.Sequence, result), entry.Position.Index.Value, _transaction);
         return true;
     }
 
     private StoreResult RunDeduplicated(StoreCommand command, in SessionStamp stamp, in Command entry, bool isAwaited)
     {
-        Session? session = _sessions.Find(stamp.Session);
+        Session? session = _sessions.Find(stamp.SessionId);
         if (session is null && !stamp.CreatesSession)
-            return _operations.Refuse(StoreCommandStatus.SessionForgotten, 0);
-        session ??= _sessions.Create(stamp.Session, _transaction);
+            return _operationRunner.Refuse(StoreCommandStatus.SessionEvicted, 0);
+        session ??= _sessions.Create(stamp.SessionId, _transaction);
         SessionSlot lastWrite = session[stamp.Slot];
         if (stamp.Sequence < lastWrite.Sequence)
-            return _operations.Refuse(StoreCommandStatus.GivenUp, 0);
+            return _operationRunner.Refuse(StoreCommandStatus.AbandonedBySender, 0);
         if (stamp.Sequence == lastWrite.Sequence)
             return lastWrite.ToResult(_transaction.CompactedRevision);
         long revisionBefore = _transaction.Revision;
         StoreResult result = Run(command, entry, isAwaited, hasSession: true);
         bool storesWriteEffect = entry.Format >= MachineFormat.Fifth && command is OperationCommand;
-        SessionSlot slot = SessionSlot.Of(stamp.Sequence, result, storesWriteEffect ? _operations.EffectSince(revisionBefore) : WriteEffect.Unknown);
-        _sessions.Set(session, stamp.Slot, slot, entry.Position.Index.Value, _transaction);
+        SessionSlot slot = SessionSlot.Of(
+            stamp.Sequence, result, storesWriteEffect ? _operationRunner.EffectSince(revisionBefore) : WriteEffect.Unknown);
+        _sessions.SetSlot(session, stamp.Slot, slot, entry.Position.Index.Value, _transaction);
         return result;
     }
 
     private StoreResult Run(StoreCommand command, in Command entry, bool isAwaited, bool hasSession) => command switch
     {
-        _ when StoredAlarmTable.FindBlockingAlarm(command, Alarms.Current) is { } kind => _operations.Refuse(StoreCommandStatus.Alarmed, (long)kind),
+        _ when StoredAlarmTable.FindBlockingAlarm(command, Alarms.ActiveAlarms) is { } kind => _operationRunner.Refuse(
+            StoreCommandStatus.RejectedByAlarm, (long)kind),
         CompactCommand compact => _transaction.Compact(compact.Revision) switch
         {
-            RevisionStatus.Compacted => _operations.Refuse(StoreCommandStatus.Compacted, compact.Revision),
-            RevisionStatus.Future => _operations.Refuse(StoreCommandStatus.FutureRevision, compact.Revision),
-            _ => _operations.Success(null),
+            RevisionStatus.Compacted => _operationRunner.Refuse(StoreCommandStatus.Compacted, compact.Revision),
+            RevisionStatus.Future => _operationRunner.Refuse(StoreCommandStatus.FutureRevision, compact.Revision),
+            _ => _operationRunner.Success(null),
         },
         OperationCommand operationCommand
-            when entry.Payload.Length <= MvccStore.KeyBytesMax || KeyLengthValidator.AllWithin(operationCommand.Operation, MvccStore.KeyBytesMax) =>
-            _operations.Run(operationCommand.Operation, entry.Format, isAwaited, hasSession),
-        GrantLeaseCommand grant => Leases.TryGrant(grant.Lease, grant.TimeToLive, entry.Position.Index.Value)
-            ? _operations.Success(null)
-            : _operations.Refuse(StoreCommandStatus.LeaseTaken, grant.Lease),
-        RevokeLeaseCommand revoke => Leases.TryRevoke(revoke.Lease)
-            ? _operations.Success(null)
-            : _operations.Refuse(StoreCommandStatus.LeaseNotFound, revoke.Lease),
-        RecordLeaseTimesCommand read => Apply(read, entry),
+            when entry.Payload.Length <= MvccStore.KeyBytesMax
+                || KeyLengthValidator.AreAllKeysWithinLimit(operationCommand.Operation, MvccStore.KeyBytesMax) =>
+            _operationRunner.Run(operationCommand.Operation, entry.Format, isAwaited, hasSession),
+        GrantLeaseCommand grant => Leases.TryGrant(grant.LeaseId, grant.TimeToLiveMillis, entry.Position.Index.Value)
+            ? _operationRunner.Success(null)
+            : _operationRunner.Refuse(StoreCommandStatus.LeaseTaken, grant.LeaseId),
+        RevokeLeaseCommand revoke => Leases.TryRevoke(revoke.LeaseId)
+            ? _operationRunner.Success(null)
+            : _operationRunner.Refuse(StoreCommandStatus.LeaseNotFound, revoke.LeaseId),
+        RecordLeaseTimesCommand recordLeaseTimes => Apply(recordLeaseTimes, entry),
         ChangeRecordsCommand change => Apply(change, entry.Position.Index.Value),
         ChangeAlarmCommand change => Apply(change),
-        WriteBlobsCommand write => Apply(write),
+        WriteBlobsCommand writeBlobs => Apply(writeBlobs),
         EraseCommand erase => Apply(erase),
-        LoadBackupCommand load =>
-            RestoreChunkApplier.Apply(_transaction, Leases, load, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var refusal
-            ? _operations.Refuse(refusal, 0)
-            : _operations.Success(null),
-        _ => _operations.Refuse(StoreCommandStatus.Malformed, 0),
+        LoadBackupCommand loadBackup =>
+            RestoreChunkApplier.Apply(_transaction, Leases, loadBackup, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var refusal
+            ? _operationRunner.Refuse(refusal, 0)
+            : _operationRunner.Success(null),
+        _ => _operationRunner.Refuse(StoreCommandStatus.Malformed, 0),
     };
 
     private StoreResult Apply(ChangeRecordsCommand change, long index)
     {
         if (!_records.TryChange(change.Changes, index))
-            return _operations.Refuse(StoreCommandStatus.RecordChanged, 0);
+            return _operationRunner.Refuse(StoreCommandStatus.RecordChanged, 0);
         _journal?.AddRecordChanges(change.Changes, _transaction.Revision);
-        return _operations.Success(null, number: index);
+        return _operationRunner.Success(null, number: index);
     }
 
-    private StoreResult Apply(WriteBlobsCommand write)
+    private StoreResult Apply(WriteBlobsCommand writeBlobs)
     {
-        foreach (BlobChange blob in write.Blobs)
+        foreach (BlobChange blob in writeBlobs.Blobs)
         {
             if (blob.IsDeletion)
                 _transaction.DeleteBlob(blob.Name.Span);
@@ -184,19 +187,19 @@ internal sealed class CommandRunner
                 _transaction.PutBlob(blob.Name.Span, blob.Value.Span);
         }
         Alarms.Reload();
-        return _operations.Success(null);
+        return _operationRunner.Success(null);
     }
 
     private StoreResult Apply(EraseCommand erase)
     {
         if (erase.Revision > _transaction.Revision)
-            return _operations.Refuse(StoreCommandStatus.FutureRevision, erase.Revision);
+            return _operationRunner.Refuse(StoreCommandStatus.FutureRevision, erase.Revision);
         HasErasureStep = true;
         ErasureRecord lastErasure = ErasureRecord.Read(_transaction);
         if (erase.Step == ErasureStep.Request)
         {
             _transaction.SkipRevisions(1);
-            UserErasureRequestRevision = erase.Member == 0 ? _transaction.Revision : UserErasureRequestRevision;
+            UserErasureRequestRevision = erase.MemberId == 0 ? _transaction.Revision : UserErasureRequestRevision;
             (Erasure = lastErasure with { RequestedRevision = _transaction.Revision }).Write(_transaction);
         }
         else if (erase.Step == ErasureStep.Erase && erase.Revision > lastErasure.Revision)
@@ -212,20 +215,20 @@ internal sealed class CommandRunner
         {
             ErasureReport.Write(_transaction, erase);
         }
-        return _operations.Success(null);
+        return _operationRunner.Success(null);
     }
 
     private StoreResult Apply(ChangeAlarmCommand change)
     {
-        Alarms.Change(change);
-        return _operations.Success(null);
+        Alarms.ApplyChange(change);
+        return _operationRunner.Success(null);
     }
 
     private StoreResult Apply(RecordLeaseTimesCommand command, in Command entry)
     {
         if (command.Term != entry.Position.Term.Value)
-            return _operations.Refuse(StoreCommandStatus.OtherTerm, command.Term);
-        Leases.ApplyReadings(command, entry.Position.Index.Value, _journal);
-        return _operations.Success(null);
+            return _operationRunner.Refuse(StoreCommandStatus.TermMismatch, command.Term);
+        Leases.ApplyRemainingTimes(command, entry.Position.Index.Value, _journal);
+        return _operationRunner.Success(null);
     }
 }

@@ -14,7 +14,7 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
     private const int HeaderBytes = 2 * sizeof(int);
 
     private readonly FieldWriter _writer = new();
-    private byte[] _frame = [];
+    private byte[] _frameBuffer = [];
     private long _writeOffset;
     private long _readOffset;
 
@@ -26,8 +26,8 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
         _writer.Reset();
         Encode(commands);
         int length = checked((int)_writer.Length);
-        Span<byte> frame = ScratchBuffer.Reserve(ref _frame, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
-        _writer.BeginWritePass(_frame, HeaderBytes);
+        Span<byte> frame = ScratchBuffer.Reserve(ref _frameBuffer, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
+        _writer.BeginWritePass(_frameBuffer, HeaderBytes);
         Encode(commands);
         BinaryPrimitives.WriteInt32LittleEndian(frame, length);
         BinaryPrimitives.WriteUInt32LittleEndian(frame[sizeof(int)..], Crc32C.Compute((uint)_writeOffset + 1, frame[HeaderBytes..]));
@@ -41,7 +41,7 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
     {
         List<Command> commands = [];
         Span<byte> header = stackalloc byte[HeaderBytes];
-        for (long end = _readOffset + Math.Min(bytesMax, UnreadBytes); _readOffset < end;)
+        for (long endOffset = _readOffset + Math.Min(bytesMax, UnreadBytes); _readOffset < endOffset;)
         {
             file.ReadExactly(_readOffset, header);
             int length = BinaryPrimitives.ReadInt32LittleEndian(header);
@@ -49,7 +49,7 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
             file.ReadExactly(_readOffset + HeaderBytes, body);
             if (body.Length == 0 || Crc32C.Compute((uint)_readOffset + 1, body) != BinaryPrimitives.ReadUInt32LittleEndian(header[sizeof(int)..]))
                 throw new StorageCorruptException(file.Name, _readOffset, "the recorded commands are damaged");
-            for (FieldReader reader = new(body); reader.Remaining > 0;)
+            for (FieldReader reader = new(body); reader.RemainingBytes > 0;)
             {
                 LogPosition position = new(new Term(reader.ReadVarint(long.MaxValue)), new LogIndex(reader.ReadVarint(long.MaxValue)));
                 commands.Add(new Command(position, reader.ReadBytes(), (int)reader.ReadVarint(int.MaxValue)));

@@ -25,9 +25,9 @@ public sealed class KeyValueStateMachine
     private IStorageDirectory? _directory;
 
     // Held while a snapshot replaces the store, and by operations that use the store without entering the reader gate.
-    private readonly Lock _replaceLock = new();
+    private readonly Lock _storeReplacementLock = new();
 
-    // Held while the store is written, so that an erasure can replace its file between two batches. Taken after _replaceLock.
+    // Held while the store is written, so that an erasure can replace its file between two batches. Taken after _storeReplacementLock.
     private readonly Lock _writeLock = new();
     private volatile MvccStore? _store;
     private bool _isClosed;
@@ -38,7 +38,7 @@ public sealed class KeyValueStateMachine
     private MvccStore? _cachedStore;
     private TransientValues[]? _dropRules;
     private volatile IReadOnlyList<StoreAlarm> _alarms = [];
-    private volatile ClusterClockRecord _clock = ClusterClockRecord.None;
+    private volatile ClusterClockRecord _clockRecord = ClusterClockRecord.None;
     private volatile ErasureRecord _erasure = ErasureRecord.None;
     private readonly ResponseAllocator _responseAllocator = new();
     private long _recordGeneration;
@@ -64,7 +64,7 @@ public sealed class KeyValueStateMachine
     {
         _options = options;
         Signal = new RevisionSignal(wakesWatchesInline);
-        WaiterOptions = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
+        WaiterTaskOptions = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
     }
 
     /// <summary>Raised after each batch that changed leases or the clock, once it can be read and before its results are returned.</summary>
@@ -114,13 +114,13 @@ public sealed class KeyValueStateMachine
     internal bool FitsInCache => Store.UsedBytes <= _options.CacheBytes;
 
     /// <summary>Counts the store's readers, so that the store is replaced or closed only between reads.</summary>
-    internal ReaderGate Readers { get; } = new();
+    internal ReaderGate ReaderGate { get; } = new();
 
     internal RevisionSignal Signal { get; }
 
     long IRevisionedMachine.Revision => Signal.Revision;
 
-    StorageCorruptException? IStoreStateMachine.Damage => _store?.Damage;
+    StorageCorruptException? IStoreStateMachine.Damage => _store?.CorruptionError;
 
     /// <summary>
     /// The settings of the store. They are no constructor argument, because <see cref="KeyValueStore.Over"/> creates a store on a state machine that
@@ -146,7 +146,7 @@ public sealed class KeyValueStateMachine
     internal long ReserveCreditBytes => Volatile.Read(ref _reserveCreditBytes);
 
     /// <summary>The last applied reading of the cluster's clock.</summary>
-    internal ClusterClockRecord Clock => _clock;
+    internal ClusterClockRecord ClockRecord => _clockRecord;
 
     /// <summary>The last applied state of the erasure.</summary>
     internal ErasureRecord Erasure => _erasure;
@@ -175,7 +175,7 @@ public sealed class KeyValueStateMachine
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
     /// <summary>The task options for waiters on this state machine. They continue inline only in single-threaded simulations.</summary>
-    internal TaskCreationOptions WaiterOptions { get; }
+    internal TaskCreationOptions WaiterTaskOptions { get; }
 
     /// <summary>Opens the state machine with a store's options, for a node that you start yourself (<see cref="KeyValueStore.Over"/>).</summary>
     /// <param name="directory">The store's directory. Disposing the state machine closes it.</param>
@@ -214,7 +214,7 @@ public sealed class KeyValueStateMachine
     /// <param name="prepare">Runs first, after any running checkpoint has ended and while batches still run.</param>
     internal void RunExclusive(Action action, Action? prepare = null)
     {
-        lock (_replaceLock)
+        lock (_storeReplacementLock)
         {
             prepare?.Invoke();
             lock (_writeLock)
@@ -227,7 +227,7 @@ public sealed class KeyValueStateMachine
     {
         ArgumentNullException.ThrowIfNull(results);
         using Lock.Scope writeScope = _writeLock.EnterScope();
-        int from = 0;
+        int startIndex = 0;
         for (int i = 0; i < commands.Length; i++)
         {
             if (!CommandCodec.IsCompaction(commands[i].Payload, commands[i].Format))
@@ -235,33 +235,33 @@ public sealed class KeyValueStateMachine
 
             // Watches must get the changes that precede a compaction, even those of the same batch. These may already be committed, because a batch
             // is applied again after it finds the disk full.
-            if (i > from && commands[i - 1].Position.Index > Applied.Index)
-                ApplyFrom(commands[..i], from, results);
-            from = i;
+            if (i > startIndex && commands[i - 1].Position.Index > Applied.Index)
+                ApplyFrom(commands[..i], startIndex, results);
+            startIndex = i;
             Compacting?.Invoke(Store);
         }
-        ApplyFrom(commands, from, results);
+        ApplyFrom(commands, startIndex, results);
     }
 
-    void IStoreStateMachine.AttachLogEraser(ILogEraser log) => LogEraser = log;
+    void IStoreStateMachine.AttachLogEraser(ILogEraser logEraser) => LogEraser = logEraser;
 
     byte[]? IStoreStateMachine.CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
         format < MachineFormat.Second
             ? null
             : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.CreateAddChange(member, address)])).ToArray();
 
-    bool IApplyHints.TakeObserved() => Readers.ReadAndResetEntered() | Signal.HasListeners;
+    bool IApplyHints.TakeObserved() => ReaderGate.ReadAndResetEntered() | Signal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
     bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) => Rewriter is not { IsActive: true }
         && !_isCheckpointing && FitsInCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
 
     // Applies the commands from an index on, in one transaction.
-    private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
+    private void ApplyFrom(ReadOnlySpan<Command> commands, int startIndex, ICommandResults results)
     {
         IReadOnlyList<LeaseChange> leaseChanges;
         IReadOnlyCollection<long>? leasesWithDetachedKeys;
-        ClusterClockRecord clockBefore = _clock;
+        ClusterClockRecord previousClockRecord = _clockRecord;
         bool hasErasureStep;
         bool hasErasureProgress;
         long bytes = 0;
@@ -277,7 +277,7 @@ public sealed class KeyValueStateMachine
                 TransientValueRules = _cachedStore == Store ? _dropRules : null,
             };
             _cachedStore = null;
-            for (int i = from; i < commands.Length; i++)
+            for (int i = startIndex; i < commands.Length; i++)
             {
                 ThrowIfAborted();
                 results.Begin(i);
@@ -290,26 +290,26 @@ public sealed class KeyValueStateMachine
             results.Begin(commands.Length);
             sessions.Save(transaction);
             leasesWithDetachedKeys = transaction.DetachedLeases;
-            LogPosition last = commands[^1].Position;
-            transaction.Commit(new StorePosition(last.Term.Value, last.Index.Value));
+            LogPosition lastPosition = commands[^1].Position;
+            transaction.Commit(new StorePosition(lastPosition.Term.Value, lastPosition.Index.Value));
             if (runner.TouchesRecords)
                 Interlocked.Increment(ref _recordGeneration);
-            (leaseChanges, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
-            _alarms = runner.Alarms.Current;
+            (leaseChanges, _clockRecord) = (runner.Leases.Changes, runner.Leases.ClockRecord ?? previousClockRecord);
+            _alarms = runner.Alarms.ActiveAlarms;
             Volatile.Write(ref _reserveCreditBytes, _reserveCreditBytes + runner.ReserveCreditBytes);
             hasErasureProgress = runner.HasErasureStep || runner.TouchesRecords;
             Volatile.Write(ref _userErasureRequestRevision, runner.UserErasureRequestRevision ?? _userErasureRequestRevision);
             (hasErasureStep, _erasure) = (runner.HasErasureStep, runner.Erasure ?? _erasure);
             (_sessions, _dropRules, _cachedStore) = (sessions, runner.TransientValueRules, Store);
         }
-        Rewriter?.Record(commands[from..]);
+        Rewriter?.RecordCommands(commands[startIndex..]);
         Interlocked.Add(ref _commandBytesSinceCheckpoint, bytes);
-        if (leaseChanges.Count > 0 || _clock.Index != clockBefore.Index)
+        if (leaseChanges.Count > 0 || _clockRecord.Index != previousClockRecord.Index)
             LeasesChanged?.Invoke(leaseChanges);
         if (leasesWithDetachedKeys is not null)
             KeysDetached?.Invoke(leasesWithDetachedKeys);
         // Cleanup keeps pace with the writes that make it necessary.
-        CleanUp(Math.Max(CleanupStepsPerRound / 4, commands.Length - from));
+        CleanUp(Math.Max(CleanupStepsPerRound / 4, commands.Length - startIndex));
         Signal.Publish(Store.Revision);
         if (hasErasureStep)
             ErasureChanged?.Invoke();
@@ -320,7 +320,7 @@ public sealed class KeyValueStateMachine
     /// <inheritdoc/>
     public void Checkpoint()
     {
-        lock (_replaceLock)
+        lock (_storeReplacementLock)
         {
             long checkpointedBytes = Volatile.Read(ref _commandBytesSinceCheckpoint);
             _isCheckpointing = true;
@@ -340,7 +340,7 @@ public sealed class KeyValueStateMachine
     /// <remarks>The snapshot is the store as of the last checkpoint. Writes and later checkpoints continue while it is read.</remarks>
     public IMachineSnapshot OpenSnapshot()
     {
-        lock (_replaceLock)
+        lock (_storeReplacementLock)
             return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), isDump: false));
     }
 
@@ -348,7 +348,7 @@ public sealed class KeyValueStateMachine
     {
         if (!MachineFormat.CompressesSnapshots(activeFormat))
             return OpenSnapshot();
-        lock (_replaceLock)
+        lock (_storeReplacementLock)
         {
             try
             {
@@ -384,9 +384,9 @@ public sealed class KeyValueStateMachine
 
     /// <inheritdoc/>
     public bool MakesRoom(ReadOnlyMemory<byte> command) =>
-        CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? decoded) != OperationStatus.Done
-        || decoded is not OperationCommand write || !write.Operation.HasPut
-        || Store.HeadroomLeftAfter(command.Length) >= StoreSpaceMonitor.HeadroomFractionMin(write.ReserveUse);
+        CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? decodedCommand) != OperationStatus.Done
+        || decodedCommand is not OperationCommand operationCommand || !operationCommand.Operation.HasPut
+        || Store.HeadroomLeftAfter(command.Length) >= StoreSpaceMonitor.HeadroomFractionMin(operationCommand.ReserveUse);
 
     /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
     /// <param name="writesCheckpoint">Whether to write that checkpoint.</param>
@@ -417,23 +417,23 @@ public sealed class KeyValueStateMachine
     }
 
     /// <summary>Replaces the store with a verified copy of another member's store, while no read is running.</summary>
-    internal void ReplaceStore(StoreRestore copy)
+    internal void ReplaceStore(StoreRestore restore)
     {
         // Wait for the readers before taking the lock, because one of them may be about to write a checkpoint.
-        Readers.Pause();
+        ReaderGate.Pause();
         try
         {
-            lock (_replaceLock)
+            lock (_storeReplacementLock)
             {
                 Store.Dispose();
-                copy.Complete();
+                restore.Complete();
                 _store = OpenStore();
                 Interlocked.Increment(ref _recordGeneration);
             }
         }
         finally
         {
-            Readers.Resume();
+            ReaderGate.Resume();
         }
         Signal.PublishStoreReplaced(Store.Revision);
         ErasureChanged?.Invoke();
@@ -450,7 +450,7 @@ public sealed class KeyValueStateMachine
             using MvccReadTransaction view = store.BeginRead();
             ErasureRecord erasure = ErasureRecord.Read(view);
             Volatile.Write(ref _userErasureRequestRevision, erasure.RequestedRevision);
-            (_clock, _erasure) = (ClusterClockRecord.Read(view), erasure);
+            (_clockRecord, _erasure) = (ClusterClockRecord.Read(view), erasure);
             return store;
         }
         catch
@@ -461,12 +461,12 @@ public sealed class KeyValueStateMachine
     }
 
     // A full disk postpones the cleanup. It must not fail the preceding batch, which is already committed.
-    private bool CleanUp(int steps)
+    private bool CleanUp(int stepsMax)
     {
         try
         {
             lock (_writeLock)
-                return Store.Tidy(steps);
+                return Store.Tidy(stepsMax);
         }
         catch (StorageFullException)
         {

@@ -6,10 +6,10 @@ internal sealed class ReaderGate
     private readonly object _gate = new();
     private readonly TaskCompletionSource _closedAndDrained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _readerCount;
-    private TaskCompletionSource? _emptied;
+    private TaskCompletionSource? _noReadersSignal;
     private bool _wasEntered;
-    private bool _paused;
-    private bool _closed;
+    private bool _isPaused;
+    private bool _isClosed;
 
     /// <summary>Admits a reader, and blocks while the gate is paused. Each call must be followed by one <see cref="Leave"/>.</summary>
     /// <exception cref="ObjectDisposedException">The store was closed.</exception>
@@ -17,9 +17,9 @@ internal sealed class ReaderGate
     {
         lock (_gate)
         {
-            while (_paused && !_closed)
+            while (_isPaused && !_isClosed)
                 Monitor.Wait(_gate);
-            ObjectDisposedException.ThrowIf(_closed, typeof(KeyValueStateMachine));
+            ObjectDisposedException.ThrowIf(_isClosed, typeof(KeyValueStateMachine));
             _readerCount++;
             _wasEntered = true;
         }
@@ -31,25 +31,25 @@ internal sealed class ReaderGate
     /// <summary>Called when an admitted reader has finished.</summary>
     public void Leave()
     {
-        TaskCompletionSource? emptied;
+        TaskCompletionSource? noReadersSignal;
         lock (_gate)
         {
             if (--_readerCount > 0)
                 return;
-            (emptied, _emptied) = (_emptied, null);
-            if (_paused)
+            (noReadersSignal, _noReadersSignal) = (_noReadersSignal, null);
+            if (_isPaused)
                 Monitor.PulseAll(_gate);
-            if (_closed)
+            if (_isClosed)
                 _closedAndDrained.TrySetResult();
         }
-        emptied?.SetResult();
+        noReadersSignal?.SetResult();
     }
 
     /// <summary>Completes when the gate is next empty, on the thread of the last reader. It blocks no reader.</summary>
     public Task WaitUntilEmptyAsync(CancellationToken cancellationToken)
     {
         lock (_gate)
-            return _readerCount == 0 ? Task.CompletedTask : (_emptied ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
+            return _readerCount == 0 ? Task.CompletedTask : (_noReadersSignal ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>
@@ -57,7 +57,7 @@ internal sealed class ReaderGate
     {
         lock (_gate)
         {
-            _paused = true;
+            _isPaused = true;
             while (_readerCount > 0)
                 Monitor.Wait(_gate);
         }
@@ -68,7 +68,7 @@ internal sealed class ReaderGate
     {
         lock (_gate)
         {
-            _paused = false;
+            _isPaused = false;
             Monitor.PulseAll(_gate);
         }
     }
@@ -78,7 +78,7 @@ internal sealed class ReaderGate
     {
         lock (_gate)
         {
-            _closed = true;
+            _isClosed = true;
             Monitor.PulseAll(_gate);
             if (_readerCount == 0)
                 _closedAndDrained.TrySetResult();

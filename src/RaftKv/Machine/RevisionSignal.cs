@@ -15,10 +15,10 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     private long _storeGeneration;
 
     /// <summary>Called with the new store's revision when the store was replaced, before anything is written to it.</summary>
-    public Action<long>? StoreReplaced { get; set; }
+    public Action<long>? OnStoreReplaced { get; set; }
 
     /// <summary>Called once the signal is closed.</summary>
-    public Action? Closed { get; set; }
+    public Action? OnClosed { get; set; }
 
     /// <summary>
     /// Raised synchronously after each new revision, after a restart and when the signal is closed. Handlers must only schedule work.
@@ -103,7 +103,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
             Volatile.Write(ref _storeGeneration, _storeGeneration + 1);
             waiters = TakeWaiters();
         }
-        StoreReplaced?.Invoke(revision);
+        OnStoreReplaced?.Invoke(revision);
         Wake(waiters);
     }
 
@@ -117,7 +117,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
             waiters = TakeWaiters();
         }
         Wake(waiters);
-        Closed?.Invoke();
+        OnClosed?.Invoke();
     }
 
     private void Wake(LinkedList<TaskCompletionSource>? waiters)

@@ -23,23 +23,23 @@ internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeaseTa
 
     public bool HasLease(long id) => leases.Exists(id);
 
-    public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long lease)
+    public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long leaseId)
     {
-        long revision = transaction.Put(key.Span, value.Span, lease);
+        long revision = transaction.Put(key.Span, value.Span, leaseId);
         Journal?.AddPutIfEmpty(key.Span, value.Span, revision);
     }
 
     public long Delete(KeyRange keys)
     {
         (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) = (MvccQueries.EncodeStart(keys), MvccQueries.EncodeEnd(keys));
-        long deleted = 0;
+        long deletedCount = 0;
         for (int count = transaction.DeleteFirst(start, end, KeysPerStep); count > 0; count = transaction.DeleteFirst(start, end, KeysPerStep))
         {
-            deleted += count;
+            deletedCount += count;
             if (keys.IsSingle)
                 break;
             throwIfAborted?.Invoke();
         }
-        return deleted;
+        return deletedCount;
     }
 }

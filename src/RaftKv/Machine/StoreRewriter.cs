@@ -11,7 +11,7 @@ namespace RaftKv.Machine;
 /// <remarks>
 /// It copies a snapshot to a new file, and records the commands that are applied meanwhile. A second state machine applies them to the copy, which
 /// then has the same state because the state machine is deterministic. One rename replaces the file, so a crash leaves the old store or the new one.
-/// One thread calls the steps in order, and always ends with <see cref="End"/>.
+/// One thread calls the steps in order, and always ends with <see cref="EndRewrite"/>.
 /// </remarks>
 internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions options) : ICommandResults, IDisposable
 {
@@ -26,8 +26,8 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     private volatile bool _isClosed;
     private volatile CommandSpool? _spool;
     private volatile ExceptionDispatchInfo? _spoolFailure;
-    private MvccStore? _source;
-    private KeyValueStateMachine? _copy;
+    private MvccStore? _sourceStore;
+    private KeyValueStateMachine? _machineCopy;
     private IDisposable? _oldFile;
 
     /// <summary>Whether a rewrite is running.</summary>
@@ -39,7 +39,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     private IStorageDirectory Directory => machine.Directory;
 
     /// <summary>Records a batch that the store has committed. Called by the writer. A failure affects only the rewrite.</summary>
-    public void Record(ReadOnlySpan<Command> commands)
+    public void RecordCommands(ReadOnlySpan<Command> commands)
     {
         if (_spool is not { } spool || _spoolFailure is not null)
             return;
@@ -55,9 +55,9 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
 
     /// <summary>Copies the reachable data of the store, and begins to record commands.</summary>
     /// <param name="revision">The erasure, which the store must have applied.</param>
-    /// <param name="progress">Called after each block. It may pause, or throw to cancel.</param>
+    /// <param name="onProgress">Called after each block. It may pause, or throw to cancel.</param>
     /// <exception cref="StorageFullException">The disk has no room for a copy.</exception>
-    public void Copy(long revision, Action progress) => RunStep(() =>
+    public void CopyStore(long revision, Action onProgress) => RunStep(() =>
     {
         Directory.DeleteAll(IsTemporaryFile);
         // The margin is for the recorded commands, and keeps the copy from taking the space that writers need.
@@ -69,29 +69,29 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
             StoreRebuilder.Begin(view, Directory, CopyFileName, () =>
             {
                 ThrowIfAbandoned();
-                progress();
+                onProgress();
             }).Dispose();
         }
-        _copy = machine.OpenCopy(CopyFileName, new MvccOptions
+        _machineCopy = machine.OpenCopy(CopyFileName, new MvccOptions
         {
             CacheBytes = Math.Max(1 << 20, options.CacheBytes / 8),
             CheckpointBytes = options.CheckpointBytes,
             SettledBytesMax = options.SettledBytesMax,
             ReserveBytes = options.ReserveBytes,
         });
-        _copy.Store.MarkErased(revision);
+        _machineCopy.Store.MarkErased(revision);
     });
 
     /// <summary>Applies the commands that were recorded so far to the copy, and makes it durable.</summary>
-    public void CatchUp() => RunStep(Replay);
+    public void CatchUp() => RunStep(ReplaySpooledCommands);
 
     /// <summary>Pauses the writer, applies the last commands to the copy, and makes the copy the store's file.</summary>
-    public void SwitchToCopy() => RunStep(() => machine.RunExclusive(ReplaceFile, prepare: Replay));
+    public void SwitchToCopy() => RunStep(() => machine.RunExclusive(ReplaceFile, prepare: ReplaySpooledCommands));
 
     /// <summary>
     /// Closes the replaced file, and deletes the temporary files. After <see cref="SwitchToCopy"/>, wait for the current readers first.
     /// </summary>
-    public void End() => RunStep(() =>
+    public void EndRewrite() => RunStep(() =>
     {
         Close();
         Directory.DeleteAll(IsTemporaryFile);
@@ -102,14 +102,14 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     /// <exception cref="RaftKvException">A state transfer has been active since <see cref="IdleTrackingSnapshotReceiver.MarkIdle"/>.</exception>
     public IReadOnlyList<string> DeleteCopies()
     {
-        IReadOnlyList<string> deleted = [];
+        IReadOnlyList<string> deletedFileNames = [];
         RunStep(() =>
         {
             if (machine.SnapshotReceiver?.TryDisposeIdle() == false)
                 throw StoreReplacedError();
-            deleted = Directory.DeleteAll(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
+            deletedFileNames = Directory.DeleteAll(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
         });
-        return [.. deleted.Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))];
+        return [.. deletedFileNames.Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))];
     }
 
     /// <summary>Cancels a running step, and waits for it. The erasure deletes the temporary files after the next start.</summary>
@@ -137,33 +137,33 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
         {
             if (machine.Erasure.Revision < revision)
                 throw StoreReplacedError();
-            (_source, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolFileName)));
-            view = _source.BeginRead();
+            (_sourceStore, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolFileName)));
+            view = _sourceStore.BeginRead();
         });
         return view!;
     }
 
     private void ReplaceFile()
     {
-        Replay();
-        Invariant.Check(_copy!.Applied == machine.Applied && _copy.Store.Revision == machine.Store.Revision);
+        ReplaySpooledCommands();
+        Invariant.Check(_machineCopy!.Applied == machine.Applied && _machineCopy.Store.Revision == machine.Store.Revision);
         CloseCopy();
         StopRecording();
         _oldFile = machine.Store.SwitchToFile(Directory, CopyFileName);
     }
 
-    private void Replay()
+    private void ReplaySpooledCommands()
     {
-        for (long remaining = _spool!.UnreadBytes; remaining > 0; remaining -= ReplayBatchBytes)
+        for (long remainingBytes = _spool!.UnreadBytes; remainingBytes > 0; remainingBytes -= ReplayBatchBytes)
         {
             ThrowIfAbandoned();
             if (_spool.Read(ReplayBatchBytes) is { Length: > 0 } commands)
-                _copy!.Apply(commands, this);
-            if (_copy!.CheckpointDue)
-                _copy.Checkpoint();
+                _machineCopy!.Apply(commands, this);
+            if (_machineCopy!.CheckpointDue)
+                _machineCopy.Checkpoint();
         }
         ThrowIfAbandoned();
-        _copy!.Checkpoint();
+        _machineCopy!.Checkpoint();
     }
 
     private void RunStep(Action step)
@@ -178,7 +178,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
             catch (StorageFailedException failure)
             {
                 // A failed flush stops the member, as anywhere else. The directory may be unusable now.
-                machine.Store.Fail(failure.Message);
+                machine.Store.MarkFailed(failure.Message);
                 throw;
             }
         }
@@ -188,7 +188,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     private void ThrowIfAbandoned()
     {
         ObjectDisposedException.ThrowIf(_isClosed, machine);
-        if (machine.Store != _source || _source.Damage is not null)
+        if (machine.Store != _sourceStore || _sourceStore.CorruptionError is not null)
             throw StoreReplacedError();
         _spoolFailure?.Throw();
     }
@@ -201,8 +201,8 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
 
     private void CloseCopy()
     {
-        _copy?.Dispose();
-        _copy = null;
+        _machineCopy?.Dispose();
+        _machineCopy = null;
     }
 
     private void Close()
@@ -211,6 +211,6 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
             machine.RunExclusive(StopRecording);
         CloseCopy();
         _oldFile?.Dispose();
-        (_oldFile, _source) = (null, null);
+        (_oldFile, _sourceStore) = (null, null);
     }
 }

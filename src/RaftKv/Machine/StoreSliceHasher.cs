@@ -21,28 +21,28 @@ internal sealed class StoreSliceHasher : IMachineSlice
     private const byte BlobsMarker = 3;
     private const int BlobsPerPage = 256;
 
-    private readonly ReaderGate _readers;
+    private readonly ReaderGate _readerGate;
     private readonly MvccReadTransaction _view;
-    private readonly ReadOnlyMemory<byte> _from;
+    private readonly ReadOnlyMemory<byte> _startCursor;
 
     private readonly bool _includesBlobs;
 
-    private StoreSliceHasher(ReaderGate readers, MvccReadTransaction view, ReadOnlyMemory<byte> from, bool includesBlobs) =>
-        (_readers, _view, _from, _includesBlobs) = (readers, view, from, includesBlobs);
+    private StoreSliceHasher(ReaderGate readerGate, MvccReadTransaction view, ReadOnlyMemory<byte> startCursor, bool includesBlobs) =>
+        (_readerGate, _view, _startCursor, _includesBlobs) = (readerGate, view, startCursor, includesBlobs);
 
     /// <param name="machine">The store.</param>
-    /// <param name="from">Where the slice begins.</param>
+    /// <param name="startCursor">Where the slice begins.</param>
     /// <param name="format">The active machine format. Blobs are hashed only from format 2 on, because older members hash only keys.</param>
-    public static StoreSliceHasher Open(KeyValueStateMachine machine, ReadOnlyMemory<byte> from, int format)
+    public static StoreSliceHasher Open(KeyValueStateMachine machine, ReadOnlyMemory<byte> startCursor, int format)
     {
-        machine.Readers.Enter();
+        machine.ReaderGate.Enter();
         try
         {
-            return new StoreSliceHasher(machine.Readers, machine.Store.BeginRead(), from, format >= MachineFormat.Second);
+            return new StoreSliceHasher(machine.ReaderGate, machine.Store.BeginRead(), startCursor, format >= MachineFormat.Second);
         }
         catch
         {
-            machine.Readers.Leave();
+            machine.ReaderGate.Leave();
             throw;
         }
     }
@@ -51,10 +51,10 @@ internal sealed class StoreSliceHasher : IMachineSlice
     {
         try
         {
-            if (_from.Span is [BlobsMarker, .. var after])
-                return HashBlobs(after.ToArray());
-            byte[] digest = _view.HashSlice(_from.Span, SliceBytes, out byte[] next);
-            return new SliceDigest(digest, next.Length == 0 && _includesBlobs ? [BlobsMarker] : next);
+            if (_startCursor.Span is [BlobsMarker, .. var afterBlobName])
+                return HashBlobs(afterBlobName.ToArray());
+            byte[] digest = _view.HashSlice(_startCursor.Span, SliceBytes, out byte[] nextCursor);
+            return new SliceDigest(digest, nextCursor.Length == 0 && _includesBlobs ? [BlobsMarker] : nextCursor);
         }
         catch (InvariantViolationException violation)
         {
@@ -62,13 +62,13 @@ internal sealed class StoreSliceHasher : IMachineSlice
         }
     }
 
-    private SliceDigest HashBlobs(ReadOnlyMemory<byte> after)
+    private SliceDigest HashBlobs(ReadOnlyMemory<byte> afterBlobName)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        Append(hash, _from.Span);
+        Append(hash, _startCursor.Span);
         for (long bytesLeft = SliceBytes; bytesLeft > 0;)
         {
-            IReadOnlyList<NamedBlob> blobs = _view.ListBlobs([], after.Span, BlobsPerPage);
+            IReadOnlyList<NamedBlob> blobs = _view.ListBlobs([], afterBlobName.Span, BlobsPerPage);
             foreach (NamedBlob blob in blobs)
             {
                 Append(hash, blob.Name.Span);
@@ -77,11 +77,11 @@ internal sealed class StoreSliceHasher : IMachineSlice
             }
             if (blobs.Count < BlobsPerPage)
                 return new SliceDigest(hash.GetHashAndReset(), default);
-            after = blobs[^1].Name;
+            afterBlobName = blobs[^1].Name;
         }
-        byte[] next = [BlobsMarker, .. after.Span];
-        Append(hash, next);
-        return new SliceDigest(hash.GetHashAndReset(), next);
+        byte[] nextCursor = [BlobsMarker, .. afterBlobName.Span];
+        Append(hash, nextCursor);
+        return new SliceDigest(hash.GetHashAndReset(), nextCursor);
     }
 
     private static void Append(IncrementalHash hash, ReadOnlySpan<byte> bytes)
@@ -95,6 +95,6 @@ internal sealed class StoreSliceHasher : IMachineSlice
     public void Dispose()
     {
         _view.Dispose();
-        _readers.Leave();
+        _readerGate.Leave();
     }
 }

@@ -6,16 +6,16 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>The store as of one checkpoint, for transfer to another member.</summary>
-internal sealed class StoreSnapshot(StoreExporter export) : IMachineSnapshot, IVerifiableSnapshot
+internal sealed class StoreSnapshot(StoreExporter exporter) : IMachineSnapshot, IVerifiableSnapshot
 {
-    public LogPosition Position => new(new Term(export.Backup.Position.Term), new LogIndex(export.Backup.Position.Index));
+    public LogPosition Position => new(new Term(exporter.Backup.Position.Term), new LogIndex(exporter.Backup.Position.Index));
 
-    public long? Length => export.Length;
+    public long? Length => exporter.Length;
 
-    public int Read(long offset, Span<byte> destination) => export.Read(offset, destination);
+    public int Read(long offset, Span<byte> destination) => exporter.Read(offset, destination);
 
     // The store records what the check finds.
-    public void Verify() => export.FindDefects(progress: null);
+    public void Verify() => exporter.FindDefects(progress: null);
 
-    public void Dispose() => export.Dispose();
+    public void Dispose() => exporter.Dispose();
 }

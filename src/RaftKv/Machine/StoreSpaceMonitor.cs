@@ -61,10 +61,10 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
             return true;
         lock (_lock)
         {
-            (long used, long credit) = (machine.Store.UsedBytes, machine.ReserveCreditBytes);
-            long extendedLimitBytes = _reserveLimitBytes + (credit - _creditBytes) ?? (used < bytesMax ? bytesMax : long.MaxValue);
-            (_reserveLimitBytes, _creditBytes) = (Math.Min(extendedLimitBytes, Math.Max(bytesMax, used + (_reserveBytes / 2))), credit);
-            return used < _reserveLimitBytes;
+            (long usedBytes, long creditBytes) = (machine.Store.UsedBytes, machine.ReserveCreditBytes);
+            long extendedLimitBytes = _reserveLimitBytes + (creditBytes - _creditBytes) ?? (usedBytes < bytesMax ? bytesMax : long.MaxValue);
+            (_reserveLimitBytes, _creditBytes) = (Math.Min(extendedLimitBytes, Math.Max(bytesMax, usedBytes + (_reserveBytes / 2))), creditBytes);
+            return usedBytes < _reserveLimitBytes;
         }
     }
 

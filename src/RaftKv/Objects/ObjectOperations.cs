@@ -16,8 +16,8 @@ public sealed class ObjectOperations
 
     internal ObjectOperations(ObjectReplicaScheduler scheduler) => _scheduler = scheduler;
 
-    /// <inheritdoc cref="ObjectReplicaScheduler.ActiveCount"/>
-    internal int ActiveCount => _scheduler.ActiveCount;
+    /// <inheritdoc cref="ObjectReplicaScheduler.ActiveRunnerCount"/>
+    internal int ActiveRunnerCount => _scheduler.ActiveRunnerCount;
 
     /// <summary>Returns the current state of an object that is open on this member, as JSON in UTF-8.</summary>
     /// <param name="name">The object's name.</param>
@@ -25,12 +25,12 @@ public sealed class ObjectOperations
     /// <remarks>The object's commands wait while the state is serialized.</remarks>
     public async Task<Stream> ReadStateAsync(string name, CancellationToken cancellationToken = default)
     {
-        IObjectReplicaRunner runner = Find(name)
+        IObjectReplicaRunner runner = FindRunner(name)
             ?? throw NotAppliedError($"The object '{name}' is not open on member {_scheduler.Host.Node.Status.NodeId}.");
         await _scheduler.Host.Node.ReadBarrierAsync(cancellationToken).InPlace();
         try
         {
-            return (await runner.ReadJsonAsync(cancellationToken).InPlace()).Open();
+            return (await runner.ReadJsonAsync(cancellationToken).InPlace()).OpenRead();
         }
         catch (Exception failure) when (failure is not (RaftKvException or OperationCanceledException))
         {
@@ -43,8 +43,8 @@ public sealed class ObjectOperations
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<Stream> ReadLogAsync(string name, CancellationToken cancellationToken = default)
     {
-        (ObjectLogEntry[] entries, CommandPosition[] failures) = await ReadAsync(KeysFor(name), cancellationToken).InPlace();
-        (HashSet<CommandPosition> failed, IObjectReplicaRunner? runner) = ([.. failures], Find(name));
+        (ObjectLogEntry[] entries, CommandPosition[] failures) = await ReadEntriesAndFailuresAsync(KeysFor(name), cancellationToken).InPlace();
+        (HashSet<CommandPosition> failedPositions, IObjectReplicaRunner? runner) = ([.. failures], FindRunner(name));
         return SerializedState.Write(output =>
         {
             using Utf8JsonWriter json = new(output);
@@ -60,12 +60,12 @@ public sealed class ObjectOperations
                     json.WriteString("position", position.ToString());
                     json.WriteString(
                         "name", entry.MigrationVersion > 0 ? "migration" : runner?.GetCommandName(entry.Commands[position.Index].Span) ?? "command");
-                    json.WriteBoolean("failed", failed.Contains(position));
+                    json.WriteBoolean("failed", failedPositions.Contains(position));
                     json.WriteEndObject();
                 }
             }
             json.WriteEndArray();
-        }).Open();
+        }).OpenRead();
     }
 
     /// <summary>
@@ -81,7 +81,7 @@ public sealed class ObjectOperations
         ObjectKeyLayout keys = KeysFor(name);
         CommandPosition commandPosition = CommandPosition.Parse(position)
             ?? throw NotAppliedError($"'{position}' is not the position of a command, such as 1042.0.");
-        ObjectLogEntry[] entries = (await ReadAsync(keys, cancellationToken).InPlace()).Entries;
+        ObjectLogEntry[] entries = (await ReadEntriesAndFailuresAsync(keys, cancellationToken).InPlace()).Entries;
         (StoredObjectReader reader, long seenRevision) = (new(_scheduler.Host.Reader, keys), _scheduler.Host.Signal.Revision);
         SnapshotHeader? header = reader.ReadHeader();
         string notFoundMessage =
@@ -92,7 +92,7 @@ public sealed class ObjectOperations
             .Then(CommandFailureRecord.CreatePut(_scheduler.Host, keys, commandPosition.Revision, [commandPosition.Index]));
         // Lower the settled revision, so that the outcomes of later commands are decided again: they may throw once this one is skipped. Keep it if
         // the local replica has a fault, because that replica would discard every later command that its build cannot apply.
-        if (Find(name)?.Describe() is { Fault: null } && reader.ReadOutcomeWatermark() >= commandPosition.Revision
+        if (FindRunner(name)?.Describe() is { Fault: null } && reader.ReadOutcomeWatermark() >= commandPosition.Revision
             && !reader.HasFailed(commandPosition))
         {
             skipTransaction = Transaction.When(skipTransaction.Compares).Then([
@@ -109,15 +109,17 @@ public sealed class ObjectOperations
     {
         IReadOnlyList<IObjectReplicaRunner> runners = _scheduler.Runners;
         int bytes = 0;
-        ObjectFacts[] listed =
+        ObjectFacts[] listedObjects =
         [
             .. runners.Select(static runner => runner.Describe()).OrderBy(static facts => (facts.Fault is null, facts.Warning is null))
                 .ThenBy(static facts => facts.Name, StringComparer.Ordinal)
                 .Select(static facts => facts with { Fault = Shorten(facts.Fault), Warning = Shorten(facts.Warning) })
                 .TakeWhile(
-                    facts => (bytes += JsonSerializer.SerializeToUtf8Bytes(facts, FactsJson.Default.ObjectFacts).Length) <= DiagnosticsBytesMax),
+                    facts =>
+                        (bytes += JsonSerializer.SerializeToUtf8Bytes(facts, DiagnosticsJsonContext.Default.ObjectFacts)
+                            .Length) <= DiagnosticsBytesMax),
         ];
-        return (listed, runners.Count);
+        return (listedObjects, runners.Count);
     }
 
     private static string? Shorten(string? text) => text?.Length > TextLengthMax ? text[..TextLengthMax] + "..." : text;
@@ -139,12 +141,13 @@ public sealed class ObjectOperations
         }
     }
 
-    private IObjectReplicaRunner? Find(string name) =>
+    private IObjectReplicaRunner? FindRunner(string name) =>
         _scheduler.Runners.Where(runner => runner.Name == name).MaxBy(static runner => runner.LatestVersion);
 
-    private async Task<(ObjectLogEntry[] Entries, CommandPosition[] Failures)> ReadAsync(ObjectKeyLayout keys, CancellationToken cancellationToken)
+    private async Task<(ObjectLogEntry[] Entries, CommandPosition[] Failures)> ReadEntriesAndFailuresAsync(
+        ObjectKeyLayout keys, CancellationToken cancellationToken)
     {
-        await _scheduler.Host.Reader.BarrierAsync(cancellationToken).InPlace();
+        await _scheduler.Host.Reader.ReadBarrierAsync(cancellationToken).InPlace();
         try
         {
             return _scheduler.Host.Reader.Count(keys.WatchedRange, revision: 0) > 0

@@ -50,7 +50,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// </exception>
     /// <exception cref="ArgumentException">The command cannot be serialized and read again, or is too large; nothing was sent.</exception>
     public ValueTask<TResult> ExecuteAsync<TResult>(ICommand<TState, TResult> command, CancellationToken cancellationToken = default) =>
-        new(Send(command, static (copy, state) => ((ICommand<TState, TResult>)copy!).Apply(state), hasResult: true, cancellationToken));
+        new(Send(command, static (commandCopy, state) => ((ICommand<TState, TResult>)commandCopy!).Apply(state), hasResult: true, cancellationToken));
 
     /// <summary>Applies a command without a result on all replicas, exactly once.</summary>
     /// <inheritdoc cref="ExecuteAsync{TResult}" path="/param"/>
@@ -68,13 +68,14 @@ public sealed class ReplicatedObject<TState> : IDisposable
     {
         ArgumentNullException.ThrowIfNull(query);
         cancellationToken.ThrowIfCancellationRequested();
-        long start = serializable ? 0 : _host.Node.Time.GetTimestamp();
+        long startedAt = serializable ? 0 : _host.Node.Time.GetTimestamp();
         if (!serializable)
             await _host.Node.ReadBarrierAsync(cancellationToken).InPlace();
-        PendingObjectCall<TState, TResult> call = new(query, static (read, state) => ((Func<TState, TResult>)read!)(state), _host.WaiterOptions)
+        PendingObjectCall<TState, TResult> call = new(
+            query, static (boxedQuery, state) => ((Func<TState, TResult>)boxedQuery!)(state), _host.WaiterTaskOptions)
         {
             Revision = serializable ? 0 : Math.Max(1, _host.Signal.Revision),
-            StartedAt = start,
+            StartedAt = startedAt,
         };
         call.RegisterCancellation(cancellationToken);
         _runner.Query(call);
@@ -90,23 +91,23 @@ public sealed class ReplicatedObject<TState> : IDisposable
         ArgumentNullException.ThrowIfNull(query);
         while (true)
         {
-            Task nextChange = _runner.NextChange;
-            (bool Exists, TResult Value) found = default;
+            Task nextChangeTask = _runner.NextChangeTask;
+            (bool Exists, TResult Value) queryResult = default;
             try
             {
-                found = await QueryAsync(Read, serializable: true, cancellationToken).ConfigureAwait(false);
+                queryResult = await QueryAsync(Read, serializable: true, cancellationToken).ConfigureAwait(false);
             }
             catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error))
             {
                 // Transient failure. Loading the state later signals a change, which runs the query again.
             }
-            if (found.Exists)
-                yield return found.Value;
-            await nextChange.WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (queryResult.Exists)
+                yield return queryResult.Value;
+            await nextChangeTask.WaitAsync(cancellationToken).ConfigureAwait(false);
 
             (bool, TResult) Read(TState state)
             {
-                nextChange = _runner.NextChange;
+                nextChangeTask = _runner.NextChangeTask;
                 return (true, query(state));
             }
         }
@@ -119,7 +120,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// The snapshot would change the state, or drop data that a later build stored. No snapshot is stored, and the commands are kept.
     /// </exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
-        _runner.Replica.Snapshots.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpoint, cancellationToken);
+        _runner.Replica.Snapshots.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpointMarker, cancellationToken);
 
     /// <summary>Closes this replica. Closing the store does so too. The object's data stays in the store.</summary>
     /// <remarks>If commands are still newer than the snapshot when the store closes, the store replays them once to store a snapshot.</remarks>
@@ -138,16 +139,16 @@ public sealed class ReplicatedObject<TState> : IDisposable
         ICommand<TState> command, Func<object?, TState, TResult> apply, bool hasResult, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(command);
-        (byte[] bytes, ICommand<TState> copy) = Serialize(command);
+        (byte[] bytes, ICommand<TState> commandCopy) = Serialize(command);
         if (bytes.Length > _host.PayloadBytesMax)
         {
             throw new InvalidRequestException(RequestError.RequestTooLarge, $"The command {command.GetType().Name} has {bytes.Length} bytes, "
                 + $"the limit is {_host.PayloadBytesMax}. Send smaller commands, or raise RequestBytesMax.");
         }
-        PendingObjectCall<TState, TResult> call = new(null, apply, _host.WaiterOptions)
+        PendingObjectCall<TState, TResult> call = new(null, apply, _host.WaiterTaskOptions)
         {
             Command = bytes,
-            CommandCopy = copy,
+            CommandCopy = commandCopy,
             HasResult = hasResult,
         };
         call.RegisterCancellation(cancellationToken);
@@ -161,10 +162,11 @@ public sealed class ReplicatedObject<TState> : IDisposable
         try
         {
             byte[] bytes = _codec.WriteCommand(command);
-            ICommand<TState> copy = _codec.ReadCommand(bytes, isFromThisBuild: true);
-            return copy.GetType() == command.GetType()
-                ? (bytes, copy)
-                : throw new InvalidDataException($"The command {command.GetType().Name} is deserialized as a different type, {copy.GetType().Name}.");
+            ICommand<TState> commandCopy = _codec.ReadCommand(bytes, isFromThisBuild: true);
+            return commandCopy.GetType() == command.GetType()
+                ? (bytes, commandCopy)
+                : throw new InvalidDataException(
+                    $"The command {command.GetType().Name} is deserialized as a different type, {commandCopy.GetType().Name}.");
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

@@ -41,7 +41,8 @@ public sealed record MembershipOrder
         return Force ? change.Force() : change;
     }
 
-    private static NodeId ToNodeId(long member) => member >= 1 ? new NodeId(member) : throw InvalidTargetError("A member's ID must be 1 or more.");
+    private static NodeId ToNodeId(long memberId) =>
+        memberId >= 1 ? new NodeId(memberId) : throw InvalidTargetError("A member's ID must be 1 or more.");
 
     private EndPoint ParseAddress() =>
         AddressParser.Parse(Address ?? "") is { } address && AddressParser.IsConnectable(address) && MemberAddress.IsValid(Address)

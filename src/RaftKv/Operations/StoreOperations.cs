@@ -44,7 +44,7 @@ public sealed class StoreOperations
             Fault = status.Fault?.Message,
             FailuresTolerated = status.Health?.FailuresTolerated,
             Activity = status.Health is { IsDegraded: true } health ? health.Activity : null,
-            Alarms = Kinds(_alarms.Current),
+            Alarms = DistinctKinds(_alarms.Current),
             Members = [.. _getMembers().List().Select(MemberEntry.Of)],
         };
     }
@@ -70,8 +70,8 @@ public sealed class StoreOperations
         IReadOnlyList<StoreAlarm> alarms = await _alarms.ListAsync(cancellationToken).InPlace();
         foreach (StoreAlarm alarm in alarms)
             await _alarms.EndAsync(alarm.Kind, alarm.Member, cancellationToken).InPlace();
-        return Kinds(alarms);
+        return DistinctKinds(alarms);
     }
 
-    private static AlarmKind[] Kinds(IEnumerable<StoreAlarm> alarms) => [.. alarms.Select(static alarm => alarm.Kind).Distinct()];
+    private static AlarmKind[] DistinctKinds(IEnumerable<StoreAlarm> alarms) => [.. alarms.Select(static alarm => alarm.Kind).Distinct()];
 }

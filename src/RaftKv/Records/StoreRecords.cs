@@ -34,7 +34,7 @@ public sealed class StoreRecords
     {
         byte[] blobName = BlobNames.Record(EncodeName(name));
         await PrepareReadAsync(serializable, cancellationToken).InPlace();
-        return _reader.Read(snapshot => snapshot.GetBlob(blobName)) is { } found ? StoredRecordTable.Decode(name, found) : null;
+        return _reader.Read(snapshot => snapshot.GetBlob(blobName)) is { } blob ? StoredRecordTable.Decode(name, blob) : null;
     }
 
     /// <summary>Reads all records whose names have a prefix, sorted by the bytes of their names.</summary>
@@ -44,7 +44,7 @@ public sealed class StoreRecords
     public async ValueTask<IReadOnlyList<StoreRecord>> ListAsync(
         string prefix = "", bool serializable = false, CancellationToken cancellationToken = default)
     {
-        byte[] blobPrefix = BlobNames.Record(KeyRange.Bytes(prefix));
+        byte[] blobPrefix = BlobNames.Record(KeyRange.ToUtf8(prefix));
         await PrepareReadAsync(serializable, cancellationToken).InPlace();
         return _reader.Read(snapshot => List(snapshot, blobPrefix));
     }
@@ -73,7 +73,7 @@ public sealed class StoreRecords
 
     private static byte[] EncodeName(string name)
     {
-        byte[] bytes = KeyRange.Bytes(name);
+        byte[] bytes = KeyRange.ToUtf8(name);
         return bytes.Length switch
         {
             0 => throw new InvalidRequestException(RequestError.KeyEmpty, "A record's name is empty."),
@@ -86,18 +86,18 @@ public sealed class StoreRecords
     private static List<StoreRecord> List(MvccReadTransaction snapshot, byte[] prefix)
     {
         List<StoreRecord> records = [];
-        ReadOnlyMemory<byte> after = default;
+        ReadOnlyMemory<byte> afterName = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(prefix, after.Span, RecordsPerPage);
+            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(prefix, afterName.Span, RecordsPerPage);
             records.AddRange(
                 page.Select(blob => StoredRecordTable.Decode(Encoding.UTF8.GetString(BlobNames.ParseRecordName(blob.Name.Span)), blob.Value)));
             if (page.Count < RecordsPerPage)
                 return records;
-            after = page[^1].Name;
+            afterName = page[^1].Name;
         }
     }
 
     private ValueTask PrepareReadAsync(bool serializable, CancellationToken cancellationToken) =>
-        serializable ? ValueTask.CompletedTask : _reader.BarrierAsync(cancellationToken);
+        serializable ? ValueTask.CompletedTask : _reader.ReadBarrierAsync(cancellationToken);
 }

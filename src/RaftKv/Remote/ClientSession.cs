@@ -6,7 +6,7 @@ internal sealed class ClientSession(long id, int slotsMax)
     private readonly Lock _lock = new();
 
     // The last sequence number of each slot. The most recently freed slot is reused first, so that few writers need few slots.
-    private readonly List<long> _sequences = [];
+    private readonly List<long> _sequencesBySlot = [];
     private readonly Stack<int> _freeSlots = new();
     private volatile bool _isEvicted;
 
@@ -20,17 +20,17 @@ internal sealed class ClientSession(long id, int slotsMax)
         {
             if (!_freeSlots.TryPop(out int slot))
             {
-                if (_sequences.Count == slotsMax)
+                if (_sequencesBySlot.Count == slotsMax)
                     return null;
-                slot = _sequences.Count;
-                _sequences.Add(0);
+                slot = _sequencesBySlot.Count;
+                _sequencesBySlot.Add(0);
             }
-            return new WriteId(id, slot, ++_sequences[slot]);
+            return new WriteId(id, slot, ++_sequencesBySlot[slot]);
         }
     }
 
     /// <summary>Frees a write's slot. If the write is still in flight, it is applied before the slot's next write or not at all.</summary>
-    public void Release(int slot)
+    public void ReleaseSlot(int slot)
     {
         lock (_lock)
             _freeSlots.Push(slot);

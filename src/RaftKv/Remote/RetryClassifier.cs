@@ -36,7 +36,8 @@ internal static class RetryClassifier
     public static RetryDecision NoResponse => new(RaftKvError.Timeout, Retry.Later, WriteOutcome.Unknown);
 
     /// <summary>Returns the verdict for a status message, or null if the message is not a known one.</summary>
-    public static RetryDecision? Find(string text) => DecisionsByStatusText.TryGetValue(text, out RetryDecision decision) ? decision : null;
+    public static RetryDecision? Find(string statusText) =>
+        DecisionsByStatusText.TryGetValue(statusText, out RetryDecision decision) ? decision : null;
 
     /// <summary>Creates the verdict for an attempt that changed nothing.</summary>
     public static RetryDecision NotApplied(RaftKvError error, Retry retry = Retry.Never) => new(error, retry, WriteOutcome.NotApplied);

@@ -49,14 +49,14 @@ internal struct WriteSlot
 
         // Give up on sessions after a second eviction. If there are more clients than the store keeps sessions for, even a new session may be evicted
         // before its first write.
-        ResendMode next = _wasEvicted ? ResendMode.WithoutSession : ResendMode.InNewSession;
+        ResendMode resendMode = _wasEvicted ? ResendMode.WithoutSession : ResendMode.InNewSession;
         _wasEvicted = true;
-        return next;
+        return resendMode;
     }
 
     public void Release()
     {
-        _session?.Release(Id.Slot);
+        _session?.ReleaseSlot(Id.Slot);
         _session = null;
     }
 }

@@ -43,36 +43,36 @@ public sealed class KeyRange
 
     /// <summary>Exactly one key, in UTF-8.</summary>
     [SuppressMessage("Naming", "CA1720", Justification = "The word for one key; no number is near.")]
-    public static KeyRange Single(string key) => SingleWithoutCopy(Bytes(key));
+    public static KeyRange Single(string key) => SingleWithoutCopy(ToUtf8(key));
 
     /// <summary>Every key that begins with the given bytes; all keys for an empty prefix.</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
     {
         if (prefix.IsEmpty)
             return All;
-        int last = prefix.Span.LastIndexOfAnyExcept((byte)0xFF);
-        if (last < 0)
+        int lastIncrementableIndex = prefix.Span.LastIndexOfAnyExcept((byte)0xFF);
+        if (lastIncrementableIndex < 0)
             return new KeyRange(prefix.ToArray(), null, isSingle: false);
-        byte[] end = prefix[..(last + 1)].ToArray();
-        end[last]++;
+        byte[] end = prefix[..(lastIncrementableIndex + 1)].ToArray();
+        end[lastIncrementableIndex]++;
         return new KeyRange(prefix.ToArray(), end, isSingle: false);
     }
 
     /// <summary>Every key that begins with the given text in UTF-8; all keys for an empty prefix.</summary>
-    public static KeyRange Prefix(string prefix) => Prefix(Bytes(prefix));
+    public static KeyRange Prefix(string prefix) => Prefix(ToUtf8(prefix));
 
     /// <summary>Every key at or after the given one.</summary>
     public static KeyRange From(ReadOnlyMemory<byte> start) => new(start.ToArray(), null, isSingle: false);
 
     /// <summary>Every key at or after the given one, in UTF-8.</summary>
-    public static KeyRange From(string start) => From(Bytes(start));
+    public static KeyRange From(string start) => From(ToUtf8(start));
 
     /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive).</summary>
     public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) =>
         new(start.ToArray(), end.ToArray(), isSingle: false);
 
     /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive), both in UTF-8.</summary>
-    public static KeyRange Between(string start, string end) => Between(Bytes(start), Bytes(end));
+    public static KeyRange Between(string start, string end) => Between(ToUtf8(start), ToUtf8(end));
 
     /// <summary>Whether the range contains a key.</summary>
     public bool Contains(ReadOnlySpan<byte> key) =>
@@ -87,7 +87,7 @@ public sealed class KeyRange
         return End is { } end ? $"[{start}, {Encoding.UTF8.GetString(end.Span)})" : $"[{start}, end)";
     }
 
-    internal static byte[] Bytes(string text)
+    internal static byte[] ToUtf8(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
         return Encoding.UTF8.GetBytes(text);
@@ -99,8 +99,8 @@ public sealed class KeyRange
     /// <summary>Returns the rest of the range after a page that ended with <paramref name="lastKey"/>.</summary>
     internal KeyRange After(ReadOnlyMemory<byte> lastKey)
     {
-        byte[] next = new byte[lastKey.Length + 1];
-        lastKey.Span.CopyTo(next);
-        return new KeyRange(next, IsSingle ? [.. Start.Span, 0] : _end, isSingle: false);
+        byte[] nextKey = new byte[lastKey.Length + 1];
+        lastKey.Span.CopyTo(nextKey);
+        return new KeyRange(nextKey, IsSingle ? [.. Start.Span, 0] : _end, isSingle: false);
     }
 }

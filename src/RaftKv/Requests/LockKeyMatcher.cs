@@ -12,22 +12,22 @@ internal static class LockKeyMatcher
     public static bool Matches(KeyValue pair) => Matches(pair.Key.Span, pair.Lease);
 
     /// <inheritdoc cref="Matches(KeyValue)"/>
-    public static bool Matches(ReadOnlySpan<byte> key, long lease)
+    public static bool Matches(ReadOnlySpan<byte> key, long leaseId)
     {
-        ReadOnlySpan<byte> id = LastPart(key);
-        if (lease == 0)
+        ReadOnlySpan<byte> id = LastPathSegment(key);
+        if (leaseId == 0)
             return false;
-        if (long.TryParse(id, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) && number == lease)
+        if (long.TryParse(id, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) && number == leaseId)
             return true;
-        return TryReadHexadecimal(id, out number) && number == lease;
+        return TryReadHexadecimal(id, out number) && number == leaseId;
     }
 
     /// <summary>Whether a key could be a contender's key, judging only by its name.</summary>
     public static bool CouldMatch(KeyValue pair) =>
-        TryReadHexadecimal(LastPart(pair.Key.Span), out _)
-        || long.TryParse(LastPart(pair.Key.Span), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
+        TryReadHexadecimal(LastPathSegment(pair.Key.Span), out _)
+        || long.TryParse(LastPathSegment(pair.Key.Span), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
 
-    private static ReadOnlySpan<byte> LastPart(ReadOnlySpan<byte> key) => key[(key.LastIndexOf((byte)'/') + 1)..];
+    private static ReadOnlySpan<byte> LastPathSegment(ReadOnlySpan<byte> key) => key[(key.LastIndexOf((byte)'/') + 1)..];
 
     private static bool TryReadHexadecimal(ReadOnlySpan<byte> id, out long number)
     {

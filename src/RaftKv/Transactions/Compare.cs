@@ -96,9 +96,9 @@ public sealed class Compare
     /// <summary>Begins a condition on the value.</summary>
     public static CompareValue Value(string key) => Value(KeyRange.Single(key));
 
-    internal bool IsSatisfiedBy(long stored) => SatisfiesRelation(stored.CompareTo(Number));
+    internal bool IsSatisfiedBy(long storedValue) => SatisfiesRelation(storedValue.CompareTo(Number));
 
-    internal bool IsSatisfiedBy(ReadOnlySpan<byte> stored) => SatisfiesRelation(stored.SequenceCompareTo(Bytes.Span));
+    internal bool IsSatisfiedBy(ReadOnlySpan<byte> storedValue) => SatisfiesRelation(storedValue.SequenceCompareTo(Bytes.Span));
 
     private bool SatisfiesRelation(int comparison) => Relation switch
     {

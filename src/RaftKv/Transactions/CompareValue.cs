@@ -18,13 +18,13 @@ public readonly struct CompareValue
     public Compare Equal(ReadOnlyMemory<byte> value) => Build(CompareRelation.Equal, value);
 
     /// <summary>The key exists and its value equals the given one in UTF-8.</summary>
-    public Compare Equal(string value) => Equal(KeyRange.Bytes(value));
+    public Compare Equal(string value) => Equal(KeyRange.ToUtf8(value));
 
     /// <summary>The key exists and its value differs from the given one.</summary>
     public Compare NotEqual(ReadOnlyMemory<byte> value) => Build(CompareRelation.NotEqual, value);
 
     /// <summary>The key exists and its value differs from the given one in UTF-8.</summary>
-    public Compare NotEqual(string value) => NotEqual(KeyRange.Bytes(value));
+    public Compare NotEqual(string value) => NotEqual(KeyRange.ToUtf8(value));
 
     /// <summary>The key exists and its value is greater than the given one.</summary>
     public Compare Greater(ReadOnlyMemory<byte> value) => Build(CompareRelation.Greater, value);

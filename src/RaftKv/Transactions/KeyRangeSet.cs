@@ -7,38 +7,38 @@ internal sealed class KeyRangeSet
 
     public IReadOnlyCollection<KeyRange> Ranges => _ranges;
 
-    public bool Contains(ReadOnlyMemory<byte> key) => _ranges.Count > 0 && AtOrBefore(key) is { } range && range.Contains(key.Span);
+    public bool Contains(ReadOnlyMemory<byte> key) => _ranges.Count > 0 && FindRangeAtOrBefore(key) is { } range && range.Contains(key.Span);
 
     public void Add(KeyRange range)
     {
         if (!range.Contains(range.Start.Span))
             return;
-        KeyRange joined = range;
-        if (AtOrBefore(range.Start) is { } before && OverlapsOrTouches(before, range))
-            joined = Join(before, range);
-        while (Next(joined) is { } covered && OverlapsOrTouches(joined, covered))
+        KeyRange mergedRange = range;
+        if (FindRangeAtOrBefore(range.Start) is { } precedingRange && OverlapsOrTouches(precedingRange, range))
+            mergedRange = Join(precedingRange, range);
+        while (FindNextRange(mergedRange) is { } followingRange && OverlapsOrTouches(mergedRange, followingRange))
         {
-            _ranges.Remove(covered);
-            joined = Join(joined, covered);
+            _ranges.Remove(followingRange);
+            mergedRange = Join(mergedRange, followingRange);
         }
-        _ranges.Add(joined);
+        _ranges.Add(mergedRange);
     }
 
-    private KeyRange? AtOrBefore(ReadOnlyMemory<byte> key) => _ranges.GetViewBetween(KeyRange.All, KeyRange.From(key)).Max;
+    private KeyRange? FindRangeAtOrBefore(ReadOnlyMemory<byte> key) => _ranges.GetViewBetween(KeyRange.All, KeyRange.From(key)).Max;
 
-    private KeyRange? Next(KeyRange range) =>
+    private KeyRange? FindNextRange(KeyRange range) =>
         _ranges.Count > 0 && KeyBytesComparer.Instance.Compare(_ranges.Max!.Start, range.Start) >= 0
             ? _ranges.GetViewBetween(range, _ranges.Max).Min
             : null;
 
     // Whether two ranges overlap or touch. The first must not start after the second.
     private static bool OverlapsOrTouches(KeyRange first, KeyRange second) =>
-        first.End is not { } end || KeyBytesComparer.Instance.Compare(end, second.Start) >= 0;
+        first.End is not { } firstEnd || KeyBytesComparer.Instance.Compare(firstEnd, second.Start) >= 0;
 
     private static KeyRange Join(KeyRange first, KeyRange second)
     {
-        if (first.End is not { } end || second.End is not { } other)
+        if (first.End is not { } firstEnd || second.End is not { } secondEnd)
             return KeyRange.From(first.Start);
-        return KeyRange.Between(first.Start, KeyBytesComparer.Instance.Compare(end, other) >= 0 ? end : other);
+        return KeyRange.Between(first.Start, KeyBytesComparer.Instance.Compare(firstEnd, secondEnd) >= 0 ? firstEnd : secondEnd);
     }
 }

@@ -29,10 +29,10 @@ public abstract class Operation
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public static Operation Put(string key, string value, PutOptions? options = null) =>
-        Put(KeyRange.Bytes(key), KeyRange.Bytes(value), options);
+        Put(KeyRange.ToUtf8(key), KeyRange.ToUtf8(value), options);
 
     /// <summary>Stores bytes under a key in UTF-8.</summary>
-    public static Operation Put(string key, ReadOnlyMemory<byte> value, PutOptions? options) => Put(KeyRange.Bytes(key), value, options);
+    public static Operation Put(string key, ReadOnlyMemory<byte> value, PutOptions? options) => Put(KeyRange.ToUtf8(key), value, options);
 
     /// <summary>Deletes every key of a range.</summary>
     public static Operation Delete(KeyRange range, DeleteOptions? options = null) =>

@@ -4,7 +4,7 @@ namespace RaftKv.Transactions;
 internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax, int transactionOperationsMax)
 {
     // Low enough that every release can read the transaction from the log.
-    private const int NestingMax = 250;
+    private const int NestingDepthMax = 250;
 
     public static readonly TimeSpan TimeToLiveMax = TimeSpan.FromSeconds(9_000_000_000);
 
@@ -15,7 +15,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
     public int RequestBytesMax => requestBytesMax;
 
     /// <exception cref="InvalidRequestException">The put cannot have this time to live.</exception>
-    public static void CheckTimeToLive(TimeSpan? timeToLive, long lease, bool keepsLease)
+    public static void CheckTimeToLive(TimeSpan? timeToLive, long leaseId, bool keepsLease)
     {
         if (timeToLive is null)
             return;
@@ -25,7 +25,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
                 $"TimeToLive is {timeToLive}, but must be positive and at most {TimeToLiveMax.TotalSeconds:0} s. "
                 + "Use null for a key that does not expire.");
         }
-        if (lease != 0 || keepsLease)
+        if (leaseId != 0 || keepsLease)
             throw new InvalidRequestException(RequestError.Contradiction, "TimeToLive is set, so the put must not set Lease or KeepsLease.");
     }
 
@@ -128,13 +128,14 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
     {
         ArgumentNullException.ThrowIfNull(transaction);
         CheckTransactionLimits(transaction, transactionOperationsMax, depth: 0);
-        WriteSet.Check(transaction);
+        WriteSet.CheckNoDuplicateWrites(transaction);
     }
 
     private void CheckTransactionLimits(Transaction transaction, int operationsLeft, int depth)
     {
-        if (depth > NestingMax)
-            throw new InvalidRequestException(RequestError.TooManyOperations, $"The transaction exceeds the maximum nesting depth of {NestingMax}.");
+        if (depth > NestingDepthMax)
+            throw new InvalidRequestException(
+                RequestError.TooManyOperations, $"The transaction exceeds the maximum nesting depth of {NestingDepthMax}.");
         int size = Math.Max(transaction.Compares.Count, Math.Max(transaction.Success.Count, transaction.Failure.Count));
         if (size > operationsLeft)
         {

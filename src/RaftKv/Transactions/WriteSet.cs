@@ -14,17 +14,17 @@ internal sealed class WriteSet
 {
     private const int HashedKeysMax = 1024;
 
-    private readonly SortedSet<ReadOnlyMemory<byte>> _puts = new(KeyBytesComparer.Instance);
-    private readonly KeyRangeSet _deletes = new();
+    private readonly SortedSet<ReadOnlyMemory<byte>> _putKeys = new(KeyBytesComparer.Instance);
+    private readonly KeyRangeSet _deletedRanges = new();
 
-    public static void Check(Transaction transaction)
+    public static void CheckNoDuplicateWrites(Transaction transaction)
     {
-        Check(transaction.Success);
-        Check(transaction.Failure);
+        CheckNoDuplicateWrites(transaction.Success);
+        CheckNoDuplicateWrites(transaction.Failure);
     }
 
     // Most branches have one operation or none, and need no sets.
-    private static void Check(IReadOnlyList<Operation> branch)
+    private static void CheckNoDuplicateWrites(IReadOnlyList<Operation> branch)
     {
         if (branch is not ([] or [not TransactionOperation]) && MayOverlap(branch))
             _ = Of(branch);
@@ -75,11 +75,11 @@ internal sealed class WriteSet
             switch (operation)
             {
                 case PutOperation put:
-                    ThrowIfDuplicate(put.Key, !set._puts.Add(put.Key) || set._deletes.Contains(put.Key));
+                    ThrowIfDuplicate(put.Key, !set._putKeys.Add(put.Key) || set._deletedRanges.Contains(put.Key));
                     break;
                 case DeleteOperation delete:
                     set.RequireNoPut(delete.Keys);
-                    set._deletes.Add(delete.Keys);
+                    set._deletedRanges.Add(delete.Keys);
                     break;
                 case TransactionOperation nested:
                     set.AddNestedBranches(Of(nested.Transaction.Success), Of(nested.Transaction.Failure));
@@ -99,25 +99,25 @@ internal sealed class WriteSet
 
     private void RequireDisjoint(WriteSet other)
     {
-        foreach (ReadOnlyMemory<byte> key in other._puts)
-            ThrowIfDuplicate(key, _puts.Contains(key) || _deletes.Contains(key));
-        foreach (KeyRange range in other._deletes.Ranges)
+        foreach (ReadOnlyMemory<byte> key in other._putKeys)
+            ThrowIfDuplicate(key, _putKeys.Contains(key) || _deletedRanges.Contains(key));
+        foreach (KeyRange range in other._deletedRanges.Ranges)
             RequireNoPut(range);
     }
 
     private void Add(WriteSet other)
     {
-        _puts.UnionWith(other._puts);
-        foreach (KeyRange range in other._deletes.Ranges)
-            _deletes.Add(range);
+        _putKeys.UnionWith(other._putKeys);
+        foreach (KeyRange range in other._deletedRanges.Ranges)
+            _deletedRanges.Add(range);
     }
 
-    private void RequireNoPut(KeyRange deleted)
+    private void RequireNoPut(KeyRange deletedRange)
     {
-        if (_puts.Count == 0 || KeyBytesComparer.Instance.Compare(_puts.Max, deleted.Start) < 0)
+        if (_putKeys.Count == 0 || KeyBytesComparer.Instance.Compare(_putKeys.Max, deletedRange.Start) < 0)
             return;
-        ReadOnlyMemory<byte> next = _puts.GetViewBetween(deleted.Start, _puts.Max).Min;
-        ThrowIfDuplicate(next, deleted.Contains(next.Span));
+        ReadOnlyMemory<byte> firstPutKey = _putKeys.GetViewBetween(deletedRange.Start, _putKeys.Max).Min;
+        ThrowIfDuplicate(firstPutKey, deletedRange.Contains(firstPutKey.Span));
     }
 
     private static void ThrowIfDuplicate(ReadOnlyMemory<byte> key, bool isWrittenTwice)

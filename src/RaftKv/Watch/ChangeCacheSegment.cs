@@ -12,17 +12,17 @@ internal sealed class ChangeCacheSegment
     private const int MergedChangesMax = 256;
 
     // Up to this many changes, a linear scan is faster than building an index.
-    private const int LinearScanMax = 64;
+    private const int LinearScanChangesMax = 64;
 
     private readonly List<WatchEvent> _changes;
-    private ChangesByKeyIndex? _byKey;
+    private ChangesByKeyIndex? _keyIndex;
 
     /// <summary>Creates a part from the changes in the revision range [start, end).</summary>
     public ChangeCacheSegment(ChangeBatch batch, long start, long end, WatchedKeyCoverage coverage)
     {
         (StartRevision, EndRevision, Coverage) = (start, end, coverage);
         _changes = [.. batch.Changes.Where(change => change.Revision < end).Select(WatchEvent.Of)];
-        Bytes = OverheadBytes + _changes.Sum(change =>
+        SizeBytes = OverheadBytes + _changes.Sum(change =>
             OverheadBytes + change.Key.Length + (change.Current?.Value.Length ?? 0L) + (change.Previous?.Value.Length ?? 0L));
     }
 
@@ -30,7 +30,7 @@ internal sealed class ChangeCacheSegment
 
     public long EndRevision { get; private set; }
 
-    public long Bytes { get; private set; }
+    public long SizeBytes { get; private set; }
 
     public WatchedKeyCoverage Coverage { get; }
 
@@ -39,23 +39,27 @@ internal sealed class ChangeCacheSegment
     /// <summary>Merges the following part into this one, if both are small and have the same cover.</summary>
     public bool TryAppend(ChangeCacheSegment next, long bytesMax)
     {
-        bool fits = next._changes.Count == 0 || (_changes.Count + next._changes.Count <= MergedChangesMax && Bytes + next.Bytes <= bytesMax);
+        bool fits = next._changes.Count == 0 || (_changes.Count + next._changes.Count <= MergedChangesMax && SizeBytes + next.SizeBytes <= bytesMax);
         if (!fits || !ReferenceEquals(Coverage, next.Coverage))
             return false;
         _changes.AddRange(next._changes);
-        (EndRevision, Bytes, _byKey) = (next.EndRevision, Bytes + next.Bytes - OverheadBytes, next._changes.Count == 0 ? _byKey : null);
+        (EndRevision, SizeBytes, _keyIndex) = (next.EndRevision, SizeBytes + next.SizeBytes - OverheadBytes, next._changes.Count == 0
+            ? _keyIndex
+            : null);
         return true;
     }
 
     /// <summary>Returns the changes in a key range, starting at a revision, in order.</summary>
-    public IEnumerable<WatchEvent> ChangesIn(KeyRange keys, long from)
+    public IEnumerable<WatchEvent> ChangesIn(KeyRange keys, long fromRevision)
     {
-        int first = LowerBound(from);
-        int[]? indexes = _changes.Count - first <= LinearScanMax ? null : (_byKey ??= new(_changes.Count, index => _changes[index].Key)).Find(keys);
-        for (int i = indexes is null ? first : 0; i < (indexes?.Length ?? _changes.Count); i++)
+        int firstIndex = LowerBound(fromRevision);
+        int[]? indexes = _changes.Count - firstIndex <= LinearScanChangesMax
+            ? null
+            : (_keyIndex ??= new(_changes.Count, index => _changes[index].Key)).FindChangeIndexes(keys);
+        for (int i = indexes is null ? firstIndex : 0; i < (indexes?.Length ?? _changes.Count); i++)
         {
             WatchEvent change = _changes[indexes?[i] ?? i];
-            if (change.Revision >= from && keys.Contains(change.Key.Span))
+            if (change.Revision >= fromRevision && keys.Contains(change.Key.Span))
                 yield return change;
         }
     }

@@ -13,7 +13,7 @@ internal sealed class ChangedKeysCache(long bytesMax)
 
     // Ordered from least to most recently used. A list suffices, because there are only dozens of pages. They do not overlap.
     private readonly List<ChangedKeysPage> _pages = [];
-    private long _bytes;
+    private long _totalBytes;
 
     /// <summary>Gets the page that contains a revision, and reads it if it is not cached. A cached page may extend beyond the view.</summary>
     /// <returns>Whether the page had to be read.</returns>
@@ -40,7 +40,7 @@ internal sealed class ChangedKeysCache(long bytesMax)
     private void Add(ChangedKeysPage page)
     {
         _pages.Add(page);
-        for (_bytes += page.Bytes; _bytes > bytesMax; _pages.RemoveAt(0))
-            _bytes -= _pages[0].Bytes;
+        for (_totalBytes += page.SizeBytes; _totalBytes > bytesMax; _pages.RemoveAt(0))
+            _totalBytes -= _pages[0].SizeBytes;
     }
 }

@@ -13,32 +13,34 @@ internal sealed class ChangedKeysPage
     private const int BytesMax = 4 * BytesTarget;
     private const int ChangeOverheadBytes = 20;
 
-    private readonly byte[] _keys;
+    private readonly byte[] _concatenatedKeys;
     private readonly (long Revision, int KeyEnd)[] _changes;
-    private readonly ChangesByKeyIndex? _byKey;
+    private readonly ChangesByKeyIndex? _keyIndex;
 
-    /// <summary>Reads the keys of the revisions from <paramref name="start"/>, and stops before <paramref name="endMax"/> at the latest.</summary>
-    public ChangedKeysPage(MvccReadTransaction view, long start, long endMax)
+    /// <summary>
+    /// Reads the keys of the revisions from <paramref name="start"/>, and stops before <paramref name="endRevisionMax"/> at the latest.
+    /// </summary>
+    public ChangedKeysPage(MvccReadTransaction view, long start, long endRevisionMax)
     {
         ArrayBufferWriter<byte> keys = new();
         List<(long Revision, int KeyEnd)> changes = [];
-        long end = Math.Min(endMax, view.Revision + 1);
+        long endRevision = Math.Min(endRevisionMax, view.Revision + 1);
         view.VisitChanges(start, (revision, _, key) =>
         {
             long bytes = keys.WrittenCount + ((long)changes.Count * ChangeOverheadBytes);
-            if (revision >= end || bytes >= BytesMax || (bytes >= BytesTarget && revision != changes[^1].Revision))
+            if (revision >= endRevision || bytes >= BytesMax || (bytes >= BytesTarget && revision != changes[^1].Revision))
             {
-                end = Math.Min(end, revision);
+                endRevision = Math.Min(endRevision, revision);
                 return false;
             }
             keys.Write(key);
             changes.Add((revision, keys.WrittenCount));
             return true;
         });
-        _changes = [.. changes.TakeWhile(change => change.Revision < end)];
-        _keys = keys.WrittenSpan[..(_changes.Length == 0 ? 0 : _changes[^1].KeyEnd)].ToArray();
-        _byKey = end > start ? new ChangesByKeyIndex(_changes.Length, KeyAt) : null;
-        (StartRevision, EndRevision) = (start, Math.Max(end, start + 1));
+        _changes = [.. changes.TakeWhile(change => change.Revision < endRevision)];
+        _concatenatedKeys = keys.WrittenSpan[..(_changes.Length == 0 ? 0 : _changes[^1].KeyEnd)].ToArray();
+        _keyIndex = endRevision > start ? new ChangesByKeyIndex(_changes.Length, KeyAt) : null;
+        (StartRevision, EndRevision) = (start, Math.Max(endRevision, start + 1));
     }
 
     public long StartRevision { get; }
@@ -46,13 +48,14 @@ internal sealed class ChangedKeysPage
     /// <summary>The revision after the last one.</summary>
     public long EndRevision { get; }
 
-    public long Bytes => 256 + _keys.Length + ((long)_changes.Length * ChangeOverheadBytes);
+    public long SizeBytes => 256 + _concatenatedKeys.Length + ((long)_changes.Length * ChangeOverheadBytes);
 
     /// <summary>Whether the page is so small that rereading it costs less than caching it.</summary>
-    public bool IsTooSmallToCache => _byKey is not null && _changes.Length < 256 && Bytes < BytesTarget;
+    public bool IsTooSmallToCache => _keyIndex is not null && _changes.Length < 256 && SizeBytes < BytesTarget;
 
     /// <summary>Returns the revisions that changed keys in a range, ascending. Returns null if there are many, or if the page has no index.</summary>
-    public IEnumerable<long>? RevisionsOf(KeyRange keys) => _byKey?.Find(keys)?.Select(index => _changes[index].Revision).Distinct();
+    public IEnumerable<long>? RevisionsOf(KeyRange keys) => _keyIndex?.FindChangeIndexes(keys)?.Select(index => _changes[index].Revision).Distinct();
 
-    private ReadOnlyMemory<byte> KeyAt(int index) => _keys.AsMemory((index == 0 ? 0 : _changes[index - 1].KeyEnd).._changes[index].KeyEnd);
+    private ReadOnlyMemory<byte> KeyAt(int index) =>
+        _concatenatedKeys.AsMemory((index == 0 ? 0 : _changes[index - 1].KeyEnd).._changes[index].KeyEnd);
 }

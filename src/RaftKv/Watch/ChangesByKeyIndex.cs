@@ -16,15 +16,15 @@ internal sealed class ChangesByKeyIndex
     }
 
     /// <summary>Returns the indexes of the changes in a range, ascending. Returns null if so many match that a full scan is as fast.</summary>
-    public int[]? Find(KeyRange keys)
+    public int[]? FindChangeIndexes(KeyRange keys)
     {
-        int first = LowerBound(keys.Start.Span);
-        int end = Math.Max(first, keys.End is { } last ? LowerBound(last.Span) : _sortedIndexes.Length);
-        if (end - first > Math.Max(1, _sortedIndexes.Length / 16))
+        int startPosition = LowerBound(keys.Start.Span);
+        int endPosition = Math.Max(startPosition, keys.End is { } endKey ? LowerBound(endKey.Span) : _sortedIndexes.Length);
+        if (endPosition - startPosition > Math.Max(1, _sortedIndexes.Length / 16))
             return null;
-        int[] found = _sortedIndexes[first..end];
-        Array.Sort(found);
-        return found;
+        int[] matchingIndexes = _sortedIndexes[startPosition..endPosition];
+        Array.Sort(matchingIndexes);
+        return matchingIndexes;
     }
 
     private int LowerBound(ReadOnlySpan<byte> key)

@@ -11,7 +11,7 @@ namespace RaftKv.Watch;
 internal sealed class RecentChangeWindow(long bytesMax)
 {
     private readonly LinkedList<ChangeCacheSegment> _segments = new();
-    private long _bytes;
+    private long _totalBytes;
 
     // The last batch, for reuse: watches of the same keys wake together and read one after another. Cleared when the window advances.
     private (Watcher? For, long From, WatchBatch? Batch) _lastBatch;
@@ -23,13 +23,13 @@ internal sealed class RecentChangeWindow(long bytesMax)
     public long EndRevision { get; private set; }
 
     /// <summary>The bytes that can be added without evicting anything.</summary>
-    public long BytesLeft => bytesMax - _bytes;
+    public long BytesLeft => bytesMax - _totalBytes;
 
     /// <summary>Empties the window, and restarts it at the given revision.</summary>
-    public void Reset(long end)
+    public void Reset(long endRevision)
     {
         _segments.Clear();
-        (_bytes, EndRevision, _lastBatch) = (0, end, default);
+        (_totalBytes, EndRevision, _lastBatch) = (0, endRevision, default);
     }
 
     /// <summary>Appends changes that were read starting at <see cref="EndRevision"/>.</summary>
@@ -37,13 +37,13 @@ internal sealed class RecentChangeWindow(long bytesMax)
     public IReadOnlyList<WatchEvent> Append(ChangeBatch batch, WatchedKeyCoverage coverage)
     {
         ChangeCacheSegment segment = new(batch, EndRevision, batch.NextRevision, coverage);
-        long bytesBefore = _segments.Last?.Value.Bytes ?? 0;
+        long bytesBefore = _segments.Last?.Value.SizeBytes ?? 0;
         bool isMerged = _segments.Last?.Value.TryAppend(segment, bytesMax / 16) == true;
-        _bytes += isMerged ? _segments.Last!.Value.Bytes - bytesBefore : _segments.AddLast(segment).Value.Bytes;
+        _totalBytes += isMerged ? _segments.Last!.Value.SizeBytes - bytesBefore : _segments.AddLast(segment).Value.SizeBytes;
         (EndRevision, _lastBatch) = (segment.EndRevision, default);
-        while (_bytes > bytesMax)
+        while (_totalBytes > bytesMax)
         {
-            _bytes -= _segments.First!.Value.Bytes;
+            _totalBytes -= _segments.First!.Value.SizeBytes;
             _segments.RemoveFirst();
         }
         return segment.Changes;
@@ -51,36 +51,36 @@ internal sealed class RecentChangeWindow(long bytesMax)
 
     /// <summary>Prepends changes that were read up to <see cref="StartRevision"/>, if there is room.</summary>
     /// <returns>Whether the changes were added.</returns>
-    public bool TryPrepend(ChangeBatch batch, long from, WatchedKeyCoverage coverage)
+    public bool TryPrepend(ChangeBatch batch, long fromRevision, WatchedKeyCoverage coverage)
     {
-        ChangeCacheSegment segment = new(batch, from, StartRevision, coverage);
-        if (batch.NextRevision < StartRevision || segment.Bytes > BytesLeft)
+        ChangeCacheSegment segment = new(batch, fromRevision, StartRevision, coverage);
+        if (batch.NextRevision < StartRevision || segment.SizeBytes > BytesLeft)
             return false;
         _segments.AddFirst(segment);
-        _bytes += segment.Bytes;
+        _totalBytes += segment.SizeBytes;
         return true;
     }
 
     /// <summary>Collects one batch of changes for a watch, starting at its next revision.</summary>
     /// <returns>The batch, which other watches may share. Null if the window does not cover the watch's revision or keys.</returns>
-    public WatchBatch? Collect(Watcher watcher)
+    public WatchBatch? CollectChanges(Watcher watcher)
     {
         if (_lastBatch.From == watcher.NextRevision && _lastBatch.For?.CanShareBatchWith(watcher) == true)
             return _lastBatch.Batch;
         List<WatchEvent> events = [];
-        long next = Collect(watcher, events);
-        if (next == 0)
+        long nextRevision = CollectChanges(watcher, events);
+        if (nextRevision == 0)
             return null;
-        _lastBatch = (watcher, watcher.NextRevision, new WatchBatch { Revision = next - 1, Events = events.AsReadOnly() });
+        _lastBatch = (watcher, watcher.NextRevision, new WatchBatch { Revision = nextRevision - 1, Events = events.AsReadOnly() });
         return _lastBatch.Batch;
     }
 
     // Returns the next revision to read, or 0 if the window does not cover the watch.
-    private long Collect(Watcher watcher, List<WatchEvent> events)
+    private long CollectChanges(Watcher watcher, List<WatchEvent> events)
     {
         if (watcher.NextRevision < StartRevision || watcher.NextRevision >= EndRevision)
             return 0;
-        bool needsPrevious = watcher.Options.IncludePrevious;
+        bool needsPreviousValues = watcher.Options.IncludePrevious;
         long bytes = 0;
         long lastRevision = 0;
         LinkedListNode<ChangeCacheSegment> firstNode = _segments.Last!;
@@ -95,9 +95,9 @@ internal sealed class RecentChangeWindow(long bytesMax)
                 if (bytes >= watcher.Options.BatchBytesMax && change.Revision != lastRevision)
                     return lastRevision + 1;
                 lastRevision = change.Revision;
-                bytes += change.Key.Length + (change.Current?.Value.Length ?? 0) + (needsPrevious ? change.Previous?.Value.Length ?? 0 : 0);
+                bytes += change.Key.Length + (change.Current?.Value.Length ?? 0) + (needsPreviousValues ? change.Previous?.Value.Length ?? 0 : 0);
                 if (watcher.Accepts(change))
-                    events.Add(needsPrevious || change.Previous is null ? change : change.WithoutPrevious);
+                    events.Add(needsPreviousValues || change.Previous is null ? change : change.WithoutPrevious);
             }
         }
         return EndRevision;

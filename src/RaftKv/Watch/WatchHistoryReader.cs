@@ -10,7 +10,7 @@ namespace RaftKv.Watch;
 internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watcher, long revisionBytesMax)
 {
     private readonly List<WatchEvent> _events = [];
-    private long _bytes;
+    private long _bytesRead;
 
     /// <summary>The number of history scans. Lookups of a single revision are not counted.</summary>
     public int ScanCount { get; private set; }
@@ -21,8 +21,10 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
     {
         if (watcher.NextRevision < view.CompactedRevision)
             throw new CompactedException(watcher.NextRevision, view.CompactedRevision);
-        long next = changedKeysCache is not null && watcher.NextRevision <= view.Revision && ReadIndexed(changedKeysCache) is { } end ? end : Scan();
-        return new WatchBatch { Revision = next - 1, Events = _events };
+        long nextRevision = changedKeysCache is not null && watcher.NextRevision <= view.Revision && ReadIndexed(changedKeysCache) is { } endRevision
+            ? endRevision
+            : Scan();
+        return new WatchBatch { Revision = nextRevision - 1, Events = _events };
     }
 
     private long Scan()
@@ -37,21 +39,21 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
         ScanCount += changedKeysCache.GetOrRead(view, watcher.NextRevision, out ChangedKeysPage page) ? 1 : 0;
         if (page.RevisionsOf(watcher.Keys) is not { } revisions)
             return null;
-        long end = Math.Min(page.EndRevision, view.Revision + 1);
-        foreach (long revision in revisions.Where(revision => revision >= watcher.NextRevision && revision < end))
+        long endRevision = Math.Min(page.EndRevision, view.Revision + 1);
+        foreach (long revision in revisions.Where(revision => revision >= watcher.NextRevision && revision < endRevision))
         {
-            if (_bytes >= watcher.Options.BatchBytesMax || Read(revision, changesMax: 1) == revision)
+            if (_bytesRead >= watcher.Options.BatchBytesMax || Read(revision, changesMax: 1) == revision)
                 return revision;
         }
-        return end;
+        return endRevision;
     }
 
     // Returns the next revision to read.
-    private long Read(long from, int changesMax)
+    private long Read(long fromRevision, int changesMax)
     {
         ChangeBatch batch = view.ReadChanges(new ChangeQuery
         {
-            FromRevision = from,
+            FromRevision = fromRevision,
             Key = MvccQueries.EncodeStart(watcher.Keys),
             RangeEnd = MvccQueries.EncodeEnd(watcher.Keys),
             WithPrevious = watcher.Options.IncludePrevious,
@@ -62,7 +64,8 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
         if (batch.IsNextTooLarge && batch.NextRevision == watcher.NextRevision)
             throw CompactedException.ForOversizedRevision(watcher.NextRevision, revisionBytesMax);
         _events.AddRange(batch.Changes.Select(WatchEvent.Of).Where(watcher.Accepts));
-        _bytes += batch.Changes.Sum(change => (long)change.Current.Key.Length + change.Current.Value.Length + (change.Previous?.Value.Length ?? 0));
+        _bytesRead += batch.Changes.Sum(
+            change => (long)change.Current.Key.Length + change.Current.Value.Length + (change.Previous?.Value.Length ?? 0));
         return batch.NextRevision;
     }
 }

@@ -24,10 +24,10 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private readonly Lock _lock = new();
     private readonly WatchIndex _index = new();
     private readonly RecentChangeWindow _window = new(memory.WatchCacheBytes);
-    private readonly HashSet<WatchSet> _sets = [];
+    private readonly HashSet<WatchSet> _watchSets = [];
     private int _watchCount;
     private WatchedKeyCoverage _coverage = WatchedKeyCoverage.None;
-    private bool _isFollowing;
+    private bool _isFollowingStore;
     private MvccStore? _store;
     private ChangedKeysCache? _changedKeysCache;
     private long _readCount;
@@ -54,13 +54,13 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     public void AddSet(WatchSet set)
     {
         lock (_lock)
-            _sets.Add(set);
+            _watchSets.Add(set);
     }
 
     public void RemoveSet(WatchSet set)
     {
         lock (_lock)
-            _sets.Remove(set);
+            _watchSets.Remove(set);
     }
 
     /// <summary>Called when the store is closed. Wakes all sets, including those that have no watch.</summary>
@@ -68,7 +68,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         WatchSet[] sets;
         lock (_lock)
-            sets = [.. _sets];
+            sets = [.. _watchSets];
         foreach (WatchSet set in sets)
             set.Wake(null);
     }
@@ -89,27 +89,27 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         if (WatchCount == 0)
             return;
-        List<Watcher> woken = [];
+        List<Watcher> watchersToWake = [];
         try
         {
-            for (long bytesLeft = SharedRevisionBytesMax; bytesLeft > 0 && IsBehind(store) && TryAdvance(store, woken);)
+            for (long bytesLeft = SharedRevisionBytesMax; bytesLeft > 0 && IsWindowBehind(store) && TryAdvanceWindow(store, watchersToWake);)
                 bytesLeft -= ReadBytesMax;
         }
         catch (StorageException)
         {
             // Each watch hits the same error on its own read, and reports it.
         }
-        foreach (Watcher watcher in woken)
+        foreach (Watcher watcher in watchersToWake)
             watcher.Wake();
     }
 
     /// <summary>Wakes all waiting watches, so that each attempts a read and gets the store's error.</summary>
     public void WakeAll()
     {
-        List<Watcher> woken = [];
+        List<Watcher> watchersToWake = [];
         lock (_lock)
-            _index.TakeAll(_window.EndRevision, woken);
-        foreach (Watcher watcher in woken)
+            _index.TakeAll(_window.EndRevision, watchersToWake);
+        foreach (Watcher watcher in watchersToWake)
             watcher.Wake();
     }
 
@@ -157,8 +157,8 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         {
             if (signal.CloseReason is not null || reader.IsWitness)
                 return false;
-            startsFollowing = !_isFollowing;
-            _isFollowing = true;
+            startsFollowing = !_isFollowingStore;
+            _isFollowingStore = true;
             if (startsFollowing && _window.EndRevision <= signal.Revision)
                 ResetWindow(signal.Revision + 1);
             isWaiting = watcher.NextRevision >= _window.EndRevision;
@@ -166,7 +166,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
                 _index.Add(watcher);
         }
         if (startsFollowing)
-            _ = FollowAsync();
+            _ = FollowStoreAsync();
         return isWaiting;
     }
 
@@ -178,13 +178,13 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
 
     /// <summary>Moves a watch back to an earlier revision.</summary>
     /// <returns>Whether the watch was waiting. If so, the caller must wake it.</returns>
-    public bool Rewind(Watcher watcher, long next)
+    public bool Rewind(Watcher watcher, long nextRevision)
     {
         lock (_lock)
         {
             bool wasWaiting = watcher.ListNode.List is not null;
             _index.Remove(watcher);
-            watcher.NextRevision = next;
+            watcher.NextRevision = nextRevision;
             return wasWaiting;
         }
     }
@@ -194,8 +194,8 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         lock (_lock)
         {
-            long end = _isFollowing ? _window.EndRevision : signal.Revision + 1;
-            return watchers.Any(watcher => watcher.ListNode.List is null || watcher.NextRevision > end) ? 0 : end - 1;
+            long endRevision = _isFollowingStore ? _window.EndRevision : signal.Revision + 1;
+            return watchers.Any(watcher => watcher.ListNode.List is null || watcher.NextRevision > endRevision) ? 0 : endRevision - 1;
         }
     }
 
@@ -206,16 +206,16 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         // Most watches find their changes in the window, and need not access the store.
         WatchBatch? batch;
         lock (_lock)
-            batch = watcher.HasStarted && reader.CanServe(_store) ? _window.Collect(watcher) : null;
+            batch = watcher.HasStarted && reader.CanServe(_store) ? _window.CollectChanges(watcher) : null;
         batch ??= ReadStore(watcher);
         (watcher.NextRevision, watcher.HasStarted) = (batch.Revision + 1, true);
         return batch;
     }
 
-    private bool IsBehind(MvccStore store)
+    private bool IsWindowBehind(MvccStore store)
     {
         lock (_lock)
-            return _isFollowing && _window.EndRevision <= store.Revision;
+            return _isFollowingStore && _window.EndRevision <= store.Revision;
     }
 
     private WatchBatch ReadStore(Watcher watcher) => reader.WithStore(store =>
@@ -226,10 +226,10 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         ChangedKeysCache? changedKeysCache;
         lock (_lock)
         {
-            ResetIfReplaced(store);
+            ResetIfStoreReplaced(store);
             if (watcher.NextRevision < _window.StartRevision)
                 ExtendWindowBack(store, watcher.NextRevision);
-            if (!isCompacted && _window.Collect(watcher) is { } batch)
+            if (!isCompacted && _window.CollectChanges(watcher) is { } batch)
                 return batch;
             changedKeysCache = _watchCount > 1 && memory.WatchCacheBytes >= ChangedKeysPage.BytesTarget
                 ? _changedKeysCache ??= new ChangedKeysCache(memory.WatchCacheBytes)
@@ -243,36 +243,36 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     });
 
     // Follows the store until no watch remains, or until an error occurs that each watch must see. The next watch that waits restarts it.
-    private async Task FollowAsync()
+    private async Task FollowStoreAsync()
     {
-        List<Watcher> woken = [];
+        List<Watcher> watchersToWake = [];
         bool keepsRunning = true;
         while (keepsRunning)
         {
             long storeGeneration = signal.StoreGeneration;
-            long end;
+            long endRevision;
             lock (_lock)
-                end = _window.EndRevision;
-            bool isClosed = await signal.WaitForRevisionAsync(end, storeGeneration, default).ConfigureAwait(false) is not null;
-            keepsRunning = !isClosed && await TryAdvanceAsync(woken).ConfigureAwait(false);
+                endRevision = _window.EndRevision;
+            bool isClosed = await signal.WaitForRevisionAsync(endRevision, storeGeneration, default).ConfigureAwait(false) is not null;
+            keepsRunning = !isClosed && await TryAdvanceWindowAsync(watchersToWake).ConfigureAwait(false);
             lock (_lock)
             {
                 if (!keepsRunning)
-                    _index.TakeAll(_window.EndRevision, woken);
+                    _index.TakeAll(_window.EndRevision, watchersToWake);
                 keepsRunning &= _watchCount > 0;
-                _isFollowing = keepsRunning;
+                _isFollowingStore = keepsRunning;
             }
-            foreach (Watcher watcher in woken)
+            foreach (Watcher watcher in watchersToWake)
                 watcher.Wake();
-            woken.Clear();
+            watchersToWake.Clear();
         }
     }
 
-    private async Task<bool> TryAdvanceAsync(List<Watcher> woken)
+    private async Task<bool> TryAdvanceWindowAsync(List<Watcher> watchersToWake)
     {
         try
         {
-            return reader.WithStore(store => TryAdvance(store, woken));
+            return reader.WithStore(store => TryAdvanceWindow(store, watchersToWake));
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
@@ -285,45 +285,45 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
     }
 
-    private bool TryAdvance(MvccStore store, List<Watcher> woken)
+    private bool TryAdvanceWindow(MvccStore store, List<Watcher> watchersToWake)
     {
         lock (_lock)
         {
-            ResetIfReplaced(store);
+            ResetIfStoreReplaced(store);
             if (_watchCount == 0)
                 return true;
             ChangeBatch changes = Read(store, _coverage.QueryFrom(_window.EndRevision, ReadBytesMax, SharedRevisionBytesMax));
             if (changes.Status == RevisionStatus.Compacted)
                 return false;
             if (changes.NextRevision > _window.EndRevision)
-                _index.TakeProgressWatchers(woken);
+                _index.TakeProgressWatchers(watchersToWake);
             foreach (WatchEvent change in _window.Append(changes, _coverage))
-                _index.TakeMatching(change, woken);
+                _index.TakeMatching(change, watchersToWake);
             if (changes.IsNextTooLarge)
-                SkipLargeRevision(store, woken);
+                SkipLargeRevision(store, watchersToWake);
             return true;
         }
     }
 
     // Skips a revision that is too large for the window. Only its keys are read, to wake the matching watches, which then read it themselves.
-    private void SkipLargeRevision(MvccStore store, List<Watcher> woken)
+    private void SkipLargeRevision(MvccStore store, List<Watcher> watchersToWake)
     {
         long largeRevision = _window.EndRevision;
         using MvccReadTransaction view = store.BeginRead();
         if (largeRevision < view.CompactedRevision)
             return;
-        _index.TakeProgressWatchers(woken);
+        _index.TakeProgressWatchers(watchersToWake);
         view.VisitChanges(largeRevision, (revision, kind, key) =>
         {
             if (revision == largeRevision)
-                _index.TakeMatching(new WatchEvent { Kind = WatchEvent.KindOf(kind), Key = key.ToArray(), Revision = revision }, woken);
+                _index.TakeMatching(new WatchEvent { Kind = WatchEvent.KindOf(kind), Key = key.ToArray(), Revision = revision }, watchersToWake);
             return revision == largeRevision;
         });
         ResetWindow(largeRevision + 1);
     }
 
     // Discards cached changes if the store was replaced, because the new store may have different changes at the same revisions.
-    private void ResetIfReplaced(MvccStore store)
+    private void ResetIfStoreReplaced(MvccStore store)
     {
         if (_store != store)
         {
@@ -332,20 +332,20 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
     }
 
-    private void ResetWindow(long end)
+    private void ResetWindow(long endRevision)
     {
-        _window.Reset(end);
+        _window.Reset(endRevision);
         _oldestCacheableRevision = 0;
     }
 
     // Extends the window backward for a lagging watch. Many watches often resume together from about the same revision, as after a restart.
-    private void ExtendWindowBack(MvccStore store, long from)
+    private void ExtendWindowBack(MvccStore store, long fromRevision)
     {
         bool isWorthCaching = _watchCount > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;
-        if (!isWorthCaching || from < _oldestCacheableRevision || from < store.CompactedRevision)
+        if (!isWorthCaching || fromRevision < _oldestCacheableRevision || fromRevision < store.CompactedRevision)
             return;
-        ChangeBatch changes = Read(store, _coverage.QueryFrom(from, _window.BytesLeft, SharedRevisionBytesMax));
-        if (!_window.TryPrepend(changes, from, _coverage))
+        ChangeBatch changes = Read(store, _coverage.QueryFrom(fromRevision, _window.BytesLeft, SharedRevisionBytesMax));
+        if (!_window.TryPrepend(changes, fromRevision, _coverage))
             _oldestCacheableRevision = changes.NextRevision + (changes.IsNextTooLarge ? 1 : 0);
     }
 

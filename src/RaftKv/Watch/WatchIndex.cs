@@ -7,14 +7,14 @@ namespace RaftKv.Watch;
 internal sealed class WatchIndex
 {
     private readonly Dictionary<WatchRangeKey, WatcherGroup> _groups = [];
-    private readonly WatchIntervalTree _ranges = new();
-    private readonly List<WatcherGroup> _matches = [];
+    private readonly WatchIntervalTree _intervalTree = new();
+    private readonly List<WatcherGroup> _matchingGroups = [];
 
     // The watches that report progress. Every revision wakes them.
     private readonly LinkedList<Watcher> _progressWatchers = new();
 
     /// <inheritdoc cref="WatchIntervalTree.VisitedNodeCount"/>
-    public long VisitedNodeCount => _ranges.VisitedNodeCount;
+    public long VisitedNodeCount => _intervalTree.VisitedNodeCount;
 
     public void Add(Watcher watcher)
     {
@@ -27,48 +27,48 @@ internal sealed class WatchIndex
     /// <summary>Removes a watch, if it is in the index.</summary>
     public void Remove(Watcher watcher)
     {
-        if (watcher.ListNode.List is not { } waiting)
+        if (watcher.ListNode.List is not { } waitingList)
             return;
-        waiting.Remove(watcher.ListNode);
-        if (waiting.Count == 0 && waiting != _progressWatchers)
+        waitingList.Remove(watcher.ListNode);
+        if (waitingList.Count == 0 && waitingList != _progressWatchers)
             Remove(_groups[watcher.RangeKey]);
     }
 
     /// <summary>Removes the watches that a change matches, and advances each to the change's revision.</summary>
-    public void TakeMatching(WatchEvent change, List<Watcher> taken)
+    public void TakeMatching(WatchEvent change, List<Watcher> takenWatchers)
     {
         if (_groups.TryGetValue(WatchRangeKey.Of(change.Key), out WatcherGroup? singleKeyGroup))
-            _matches.Add(singleKeyGroup);
-        _ranges.Find(change.Key.Span, _matches);
-        foreach (WatcherGroup group in _matches)
-            TakeMatching(group, change, taken);
-        _matches.Clear();
+            _matchingGroups.Add(singleKeyGroup);
+        _intervalTree.Find(change.Key.Span, _matchingGroups);
+        foreach (WatcherGroup group in _matchingGroups)
+            TakeMatching(group, change, takenWatchers);
+        _matchingGroups.Clear();
     }
 
     /// <summary>Removes the watches that report progress, and adds them to the list.</summary>
-    public void TakeProgressWatchers(List<Watcher> taken)
+    public void TakeProgressWatchers(List<Watcher> takenWatchers)
     {
-        taken.AddRange(_progressWatchers);
+        takenWatchers.AddRange(_progressWatchers);
         _progressWatchers.Clear();
     }
 
     /// <summary>Removes all watches, and advances each to at least the given revision.</summary>
-    public void TakeAll(long revision, List<Watcher> taken)
+    public void TakeAll(long revision, List<Watcher> takenWatchers)
     {
-        int first = taken.Count;
-        TakeProgressWatchers(taken);
+        int firstNewIndex = takenWatchers.Count;
+        TakeProgressWatchers(takenWatchers);
         foreach (WatcherGroup group in _groups.Values)
         {
-            taken.AddRange(group.Watchers);
+            takenWatchers.AddRange(group.Watchers);
             group.Watchers.Clear();
         }
-        foreach (Watcher watcher in taken.Skip(first))
+        foreach (Watcher watcher in takenWatchers.Skip(firstNewIndex))
             watcher.NextRevision = Math.Max(watcher.NextRevision, revision);
         _groups.Clear();
-        _ranges.Clear();
+        _intervalTree.Clear();
     }
 
-    private void TakeMatching(WatcherGroup group, WatchEvent change, List<Watcher> taken)
+    private void TakeMatching(WatcherGroup group, WatchEvent change, List<Watcher> takenWatchers)
     {
         for (LinkedListNode<Watcher>? node = group.Watchers.First; node is not null;)
         {
@@ -77,7 +77,7 @@ internal sealed class WatchIndex
             if (change.Revision < watcher.NextRevision || !watcher.Accepts(change))
                 continue;
             watcher.NextRevision = change.Revision;
-            taken.Add(watcher);
+            takenWatchers.Add(watcher);
             Remove(watcher);
         }
     }
@@ -85,12 +85,12 @@ internal sealed class WatchIndex
     private WatcherGroup GetOrAddGroup(Watcher watcher)
     {
         WatchRangeKey rangeKey = watcher.RangeKey;
-        if (_groups.TryGetValue(rangeKey, out WatcherGroup? existing))
-            return existing;
+        if (_groups.TryGetValue(rangeKey, out WatcherGroup? existingGroup))
+            return existingGroup;
         WatcherGroup group = new(rangeKey, watcher.Keys);
         _groups.Add(rangeKey, group);
         if (!rangeKey.IsSingle)
-            _ranges.Add(group);
+            _intervalTree.Add(group);
         return group;
     }
 
@@ -98,6 +98,6 @@ internal sealed class WatchIndex
     {
         _groups.Remove(group.RangeKey);
         if (!group.RangeKey.IsSingle)
-            _ranges.Remove(group);
+            _intervalTree.Remove(group);
     }
 }

@@ -18,8 +18,8 @@ internal sealed class WatchIntervalTree
     /// <summary>Adds a group. No other group in the tree may have the same range.</summary>
     public void Add(WatcherGroup group)
     {
-        (Node? before, Node? after) = Split(_root, group.Keys);
-        _root = Join(Join(before, new Node(group, _priorityGenerator.Next(int.MaxValue))), after);
+        (Node? leftTree, Node? rightTree) = Split(_root, group.Keys);
+        _root = Join(Join(leftTree, new Node(group, _priorityGenerator.Next(int.MaxValue))), rightTree);
     }
 
     public void Remove(WatcherGroup group) => _root = Remove(_root!, group);
@@ -27,20 +27,20 @@ internal sealed class WatchIntervalTree
     public void Clear() => _root = null;
 
     /// <summary>Collects the groups whose ranges contain a key.</summary>
-    public void Find(ReadOnlySpan<byte> key, List<WatcherGroup> found) => Find(_root, key, found);
+    public void Find(ReadOnlySpan<byte> key, List<WatcherGroup> matchingGroups) => Find(_root, key, matchingGroups);
 
-    private void Find(Node? node, ReadOnlySpan<byte> key, List<WatcherGroup> found)
+    private void Find(Node? node, ReadOnlySpan<byte> key, List<WatcherGroup> matchingGroups)
     {
         for (; node is not null; node = node.Right)
         {
             VisitedNodeCount++;
             if (node.MaxEndRange.End is { } end && end.Span.SequenceCompareTo(key) <= 0)
                 return;
-            Find(node.Left, key, found);
+            Find(node.Left, key, matchingGroups);
             if (node.Group.Keys.Start.Span.SequenceCompareTo(key) > 0)
                 return;
             if (node.Group.Keys.Contains(key))
-                found.Add(node.Group);
+                matchingGroups.Add(node.Group);
         }
     }
 
@@ -57,22 +57,22 @@ internal sealed class WatchIntervalTree
     {
         if (node is null)
             return default;
-        bool isAfter = Compare(pivot, node.Group.Keys) < 0;
-        (Node? before, Node? after) = Split(isAfter ? node.Left : node.Right, pivot);
-        return isAfter ? (before, node.SetChildren(after, node.Right)) : (node.SetChildren(node.Left, before), after);
+        bool isAfterPivot = Compare(pivot, node.Group.Keys) < 0;
+        (Node? leftTree, Node? rightTree) = Split(isAfterPivot ? node.Left : node.Right, pivot);
+        return isAfterPivot ? (leftTree, node.SetChildren(rightTree, node.Right)) : (node.SetChildren(node.Left, leftTree), rightTree);
     }
 
-    private static Node? Join(Node? before, Node? after)
+    private static Node? Join(Node? leftTree, Node? rightTree)
     {
-        if (before is null || after is null)
-            return before ?? after;
-        return before.Priority > after.Priority
-            ? before.SetChildren(before.Left, Join(before.Right, after))
-            : after.SetChildren(Join(before, after.Left), after.Right);
+        if (leftTree is null || rightTree is null)
+            return leftTree ?? rightTree;
+        return leftTree.Priority > rightTree.Priority
+            ? leftTree.SetChildren(leftTree.Left, Join(leftTree.Right, rightTree))
+            : rightTree.SetChildren(Join(leftTree, rightTree.Left), rightTree.Right);
     }
 
     private static int Compare(KeyRange left, KeyRange right) =>
-        left.Start.Span.SequenceCompareTo(right.Start.Span) is not 0 and var order ? order : CompareEnds(left, right);
+        left.Start.Span.SequenceCompareTo(right.Start.Span) is not 0 and var startComparison ? startComparison : CompareEnds(left, right);
 
     // An unbounded end sorts after every other end.
     private static int CompareEnds(KeyRange left, KeyRange right) =>

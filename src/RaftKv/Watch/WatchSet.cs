@@ -15,21 +15,21 @@ namespace RaftKv.Watch;
 public sealed class WatchSet : IDisposable
 {
     private readonly WatchHub _hub;
-    private readonly StoreRequestValidator _rules;
+    private readonly StoreRequestValidator _validator;
     private readonly RevisionSignal _signal;
     private readonly TimeProvider _time;
     private readonly TaskCreationOptions _waiterOptions;
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, Watcher> _watches = [];
+    private readonly Dictionary<long, Watcher> _watchersById = [];
 
     // The watches that may have changes. Each is queued at most once.
-    private readonly Queue<Watcher> _woken = [];
+    private readonly Queue<Watcher> _wokenWatchers = [];
     private TaskCompletionSource? _changeSignal;
     private bool _isDisposed;
 
-    internal WatchSet(WatchHub hub, StoreRequestValidator rules, RevisionSignal signal, TimeProvider time, TaskCreationOptions waiterOptions)
+    internal WatchSet(WatchHub hub, StoreRequestValidator validator, RevisionSignal signal, TimeProvider time, TaskCreationOptions waiterOptions)
     {
-        (_hub, _rules, _signal, _time, _waiterOptions) = (hub, rules, signal, time, waiterOptions);
+        (_hub, _validator, _signal, _time, _waiterOptions) = (hub, validator, signal, time, waiterOptions);
         hub.AddSet(this);
     }
 
@@ -41,7 +41,7 @@ public sealed class WatchSet : IDisposable
     /// <exception cref="InvalidRequestException">The range or the options are invalid.</exception>
     public void Add(long id, KeyRange range, WatchOptions? options = null)
     {
-        _rules.CheckRange(range);
+        _validator.CheckRange(range);
         WatchOptions watchOptions = options ?? WatchOptions.Default;
         StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
         Watcher watcher = new(range, watchOptions, watchOptions.FromRevision == 0 ? _signal.Revision + 1 : watchOptions.FromRevision)
@@ -52,7 +52,7 @@ public sealed class WatchSet : IDisposable
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            if (!_watches.TryAdd(id, watcher))
+            if (!_watchersById.TryAdd(id, watcher))
                 throw new ArgumentException($"The set already has a watch with the ID {id}.", nameof(id));
             _hub.Register(watcher);
         }
@@ -65,7 +65,7 @@ public sealed class WatchSet : IDisposable
     {
         lock (_lock)
         {
-            if (!_watches.Remove(id, out Watcher? watcher))
+            if (!_watchersById.Remove(id, out Watcher? watcher))
                 return false;
             Unregister(watcher);
             return true;
@@ -78,7 +78,7 @@ public sealed class WatchSet : IDisposable
     {
         lock (_lock)
         {
-            if (_woken.Count > 0 || _signal.CloseReason is not null)
+            if (_wokenWatchers.Count > 0 || _signal.CloseReason is not null)
                 return Task.CompletedTask;
             _changeSignal ??= new TaskCompletionSource(_waiterOptions);
             return _changeSignal.Task.WaitAsync(cancellationToken);
@@ -93,7 +93,7 @@ public sealed class WatchSet : IDisposable
     public bool TryRead([NotNullWhen(true)] out WatchNews? news)
     {
         news = null;
-        while (news is null && TryTake(out Watcher? watcher))
+        while (news is null && TryTakeWokenWatcher(out Watcher? watcher))
             news = Read(watcher);
         return news is not null;
     }
@@ -104,9 +104,9 @@ public sealed class WatchSet : IDisposable
     public void PutBack(WatchNews news)
     {
         ArgumentNullException.ThrowIfNull(news);
-        if (news.Source is not ({ } watcher, long from) || watcher.OwnerSet != this)
+        if (news.Source is not ({ } watcher, long fromRevision) || watcher.OwnerSet != this)
             throw new ArgumentException("The specified changes do not belong to a watch in this set.", nameof(news));
-        if (_hub.Rewind(watcher, from))
+        if (_hub.Rewind(watcher, fromRevision))
             Wake(watcher);
     }
 
@@ -116,7 +116,7 @@ public sealed class WatchSet : IDisposable
     public bool TryGetProgress(out long revision)
     {
         lock (_lock)
-            revision = _hub.DeliveredRevision(_watches.Values);
+            revision = _hub.DeliveredRevision(_watchersById.Values);
         return revision > 0;
     }
 
@@ -127,9 +127,9 @@ public sealed class WatchSet : IDisposable
         lock (_lock)
         {
             _isDisposed = true;
-            foreach (Watcher watcher in _watches.Values)
+            foreach (Watcher watcher in _watchersById.Values)
                 Unregister(watcher);
-            _watches.Clear();
+            _watchersById.Clear();
         }
     }
 
@@ -140,19 +140,19 @@ public sealed class WatchSet : IDisposable
         lock (_lock)
         {
             if (watcher is not null)
-                _woken.Enqueue(watcher);
+                _wokenWatchers.Enqueue(watcher);
             (signal, _changeSignal) = (_changeSignal, null);
         }
         signal?.TrySetResult();
     }
 
-    private bool TryTake([NotNullWhen(true)] out Watcher? watcher)
+    private bool TryTakeWokenWatcher([NotNullWhen(true)] out Watcher? watcher)
     {
         if (_signal.CloseReason is { } reason)
             throw reason;
         lock (_lock)
         {
-            while (_woken.TryDequeue(out watcher))
+            while (_wokenWatchers.TryDequeue(out watcher))
             {
                 if (!watcher.IsRemoved)
                     return true;
@@ -165,7 +165,7 @@ public sealed class WatchSet : IDisposable
     private WatchNews? Read(Watcher watcher)
     {
         long storeRevision = _signal.Revision;
-        long from = watcher.NextRevision;
+        long fromRevision = watcher.NextRevision;
         WatchBatch batch;
         try
         {
@@ -190,7 +190,7 @@ public sealed class WatchSet : IDisposable
         }
         Rearm(watcher);
         return batch.Events.Count > 0 || (watcher.Options.ReportsProgress && batch.Revision >= storeRevision)
-            ? new WatchNews { Id = watcher.Id, Batch = batch, Source = (watcher, from) }
+            ? new WatchNews { Id = watcher.Id, Batch = batch, Source = (watcher, fromRevision) }
             : null;
     }
 

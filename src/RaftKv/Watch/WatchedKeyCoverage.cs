@@ -6,24 +6,26 @@ namespace RaftKv.Watch;
 
 /// <summary>The key range that is read once for all watches. It spans from the lowest to the highest watched key.</summary>
 /// <param name="Keys">The keys; null while nothing is watched.</param>
-/// <param name="WithPrevious">Whether previous values are read too.</param>
-internal sealed record WatchedKeyCoverage(KeyRange? Keys, bool WithPrevious)
+/// <param name="IncludesPreviousValues">Whether previous values are read too.</param>
+internal sealed record WatchedKeyCoverage(KeyRange? Keys, bool IncludesPreviousValues)
 {
     public static WatchedKeyCoverage None { get; } = new(null, false);
 
     public bool Covers(Watcher watcher) =>
-        (WithPrevious || !watcher.Options.IncludePrevious) && Keys is not null && Covers(Keys, watcher.Keys);
+        (IncludesPreviousValues || !watcher.Options.IncludePrevious) && Keys is not null && Covers(Keys, watcher.Keys);
 
     /// <summary>Returns the smallest cover that includes both this cover and the watch.</summary>
     public WatchedKeyCoverage ExpandToCover(Watcher watcher) =>
-        Covers(watcher) ? this : new WatchedKeyCoverage(Union(Keys ?? watcher.Keys, watcher.Keys), WithPrevious || watcher.Options.IncludePrevious);
+        Covers(watcher)
+            ? this
+            : new WatchedKeyCoverage(Union(Keys ?? watcher.Keys, watcher.Keys), IncludesPreviousValues || watcher.Options.IncludePrevious);
 
     public ChangeQuery QueryFrom(long revision, long bytesMax, long revisionBytesMax) => new()
     {
         FromRevision = revision,
         Key = MvccQueries.EncodeStart(Keys!),
         RangeEnd = MvccQueries.EncodeEnd(Keys!),
-        WithPrevious = WithPrevious,
+        WithPrevious = IncludesPreviousValues,
         BytesMax = bytesMax,
         RevisionBytesMax = revisionBytesMax,
     };

@@ -24,7 +24,7 @@ public sealed class CrashedConsumerTests(Homes homes)
         }
 
         foreach (string value in new[] { "a", "b", "c" })
-            await store.Queues.EnqueueAsync("stalled", KeyRange.Bytes(value));
+            await store.Queues.EnqueueAsync("stalled", KeyRange.ToUtf8(value));
 
         QueueItem?[] taken = await Task.WhenAll(waiting);
         Assert.Equal([("a", 1), ("b", 1), ("c", 1)], taken.Select(static item => (item!.ValueText, item.Attempt)).Order());
@@ -50,7 +50,7 @@ public sealed class CrashedConsumerTests(Homes homes)
     {
         long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
         foreach (string key in (string[])[$"{name}/takers/{lease:x}", new QueueKeys(name).WaitingProcesses.KeyText(
-            QueueItemId.Create((ulong)lease, due: null))])
+            QueueItemId.Create((ulong)lease, dueAt: null))])
             await store.PutAsync(key, "", new PutOptions { Lease = lease });
     }
 }

@@ -73,14 +73,14 @@ public sealed class QueueRetryTests(Homes homes)
         IKeyValueStore store = await homes.OpenAsync(home);
         List<Operation> writes = [Operation.Put("outbox-order", "1")];
         foreach (char letter in "abcde")
-            writes.Add(await store.Queues.PrepareEnqueueAsync("outbox", KeyRange.Bytes($"{letter}")));
+            writes.Add(await store.Queues.PrepareEnqueueAsync("outbox", KeyRange.ToUtf8($"{letter}")));
         Transaction once = Transaction.When(Compare.Version("outbox-order").Equal(0));
         await store.TransactAsync(once.Then(writes));
         await store.TransactAsync(once.Then(await store.Queues.PrepareEnqueueAsync("outbox", "refused"u8.ToArray())));
         await store.TransactAsync(async transaction =>
         {
             string? order = await transaction.GetAsync("outbox-order");
-            await store.Queues.EnqueueAsync(transaction, "outbox", KeyRange.Bytes(order!));
+            await store.Queues.EnqueueAsync(transaction, "outbox", KeyRange.ToUtf8(order!));
             if (order == "1")
                 await store.PutAsync("outbox-order", "2");
         });
@@ -124,7 +124,7 @@ public sealed class QueueRetryTests(Homes homes)
         Coordination.Queues queues = (await homes.OpenAsync(home)).Queues;
         TakeOptions once = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime, AttemptsMax = 1 };
         foreach (char letter in "abcde")
-            await queues.EnqueueAsync("operated", KeyRange.Bytes($"{letter}"));
+            await queues.EnqueueAsync("operated", KeyRange.ToUtf8($"{letter}"));
         for (int i = 0; i < 3; i++)
             await (await queues.TakeAsync("operated", once))!.AbandonAsync(reason: "fatal");
         await (await queues.TakeAsync("operated", Twice))!.AbandonAsync(Homes.LeaseTime * 6, "later");

@@ -148,7 +148,7 @@ public sealed class JobCalendarTests
         fleet.Register = static store => store.AddJob<Report>("report", "0 2 * * *", "UTC", MissedRuns.RunAll);
         fleet.ClockErrors[replica] = TimeSpan.FromDays(errorDays);
         await fleet.StartAsync();
-        await fleet.UntilAsync(state => state.FindNextDue(Daily()) == First, "the job follows the correct clocks");
+        await fleet.UntilAsync(state => state.FindNextDueTime(Daily()) == First, "the job follows the correct clocks");
 
         foreach (DateTimeOffset due in Days(First, 5))
         {
@@ -217,7 +217,7 @@ public sealed class JobCalendarTests
         await fleet.UntilAsync(static state => state.Cursor == First, "the job has moved back");
         await fleet.RunAtAsync(First.AddDays(1));
         await fleet.RunAtAsync(First.AddDays(2));
-        Assert.Equal(First.AddDays(4), JobState.Deserialize((await fleet.Store.GetAsync(StateKey))!).FindNextDue(Daily()));
+        Assert.Equal(First.AddDays(4), JobState.Deserialize((await fleet.Store.GetAsync(StateKey))!).FindNextDueTime(Daily()));
         await fleet.RunAtAsync(First.AddDays(4));
 
         Assert.Equal(((int[])[0, 3, 1, 2, 4]).Select(static day => First.AddDays(day)), await fleet.ListCompletedAsync());

@@ -63,16 +63,16 @@ public sealed class JobScheduleTests
     public void The_latest_missed_time_is_correct_around_a_daylight_saving_change(string cron, string zone, string start)
     {
         JobSchedule schedule = Create(new ScheduleDefinition { Cron = cron, TimeZone = zone });
-        List<DateTimeOffset> all = [schedule.NextDue(Time(start))!.Value];
+        List<DateTimeOffset> all = [schedule.NextDueTime(Time(start))!.Value];
         while (all[^1] < Time(start).AddDays(5))
-            all.Add(schedule.NextDue(all[^1])!.Value);
+            all.Add(schedule.NextDueTime(all[^1])!.Value);
         SplittableRandom random = new(1);
 
         for (int round = 0; round < 500; round++)
         {
             DateTimeOffset after = Time(start).AddTicks(random.Next(2 * TimeSpan.TicksPerDay));
             DateTimeOffset until = after.AddTicks(random.Next(2 * TimeSpan.TicksPerDay));
-            Assert.Equal(all.Cast<DateTimeOffset?>().LastOrDefault(due => due > after && due <= until), schedule.LastDue(after, until));
+            Assert.Equal(all.Cast<DateTimeOffset?>().LastOrDefault(due => due > after && due <= until), schedule.LastDueTime(after, until));
         }
     }
 
@@ -90,7 +90,7 @@ public sealed class JobScheduleTests
             {
                 now = now.AddMinutes(random.Chance(0.2) ? random.Next(6000) - 3000 : random.Next(90));
                 state = state.IsAheadOf(now) ? state.Rewind(now) : state;
-                if (state.FindDue(schedule, now, seed % 2 == 0 ? MissedRuns.RunOnce : MissedRuns.RunAll) is not { } due)
+                if (state.FindDueTime(schedule, now, seed % 2 == 0 ? MissedRuns.RunOnce : MissedRuns.RunAll) is not { } due)
                     continue;
                 Assert.True(completed.Add(due), $"Seed {seed} repeats {due:O}.");
                 state = state.Complete(schedule, due, now);
@@ -106,7 +106,7 @@ public sealed class JobScheduleTests
         JobState state = Read(Version1);
 
         Assert.Equal((Time("2031-01-04 01:00"), 2, "IOException: No printer."), (state.Pending, state.Failures, state.LastFailure?.Error));
-        Assert.Equal(Time("2031-01-05 01:00"), state.FindNextDue(Create(state.Schedule)));
+        Assert.Equal(Time("2031-01-05 01:00"), state.FindNextDueTime(Create(state.Schedule)));
         Assert.Equal(new TimeSpan(1, 0, 5, 0), Read(Version1Interval).Schedule.Interval);
         Assert.All(
             [Version1, Version1Interval], static text => Assert.Equal(text.ReplaceLineEndings(""), Encoding.UTF8.GetString(Read(text).Serialize())));

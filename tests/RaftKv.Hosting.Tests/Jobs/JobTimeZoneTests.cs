@@ -49,7 +49,7 @@ public sealed class JobTimeZoneTests
         CronExpression released = CronExpression.Parse(cron, cron.Split(' ').Length == 6 ? CronFormat.IncludeSeconds : CronFormat.Standard);
 
         foreach (DateTimeOffset time in AroundChanges(zone, 2027).SelectMany(static times => times))
-            Assert.Equal($"{released.GetNextOccurrence(time, zone):O}", $"{schedule.NextDue(time):O}");
+            Assert.Equal($"{released.GetNextOccurrence(time, zone):O}", $"{schedule.NextDueTime(time):O}");
     }
 
     // The tests run in globalization-invariant mode.
@@ -76,8 +76,8 @@ public sealed class JobTimeZoneTests
         let schedule = JobScheduleTests.Create(new ScheduleDefinition { Cron = expression.Cron, TimeZone = zone.Id })
         let due = WatchWallClock(zone, times, expression.Repeats, expression.Matches).ToList()
         from after in times.Skip(1).SelectMany(static time => (DateTimeOffset[])[time.AddTicks(-1), time]).TakeWhile(time => time < due[^1])
-        where schedule.NextDue(after) != due.Find(time => time > after)
-        select $"{zone.Id} '{expression.Cron}' after {after:O}: {schedule.NextDue(after):O}";
+        where schedule.NextDueTime(after) != due.Find(time => time > after)
+        select $"{zone.Id} '{expression.Cron}' after {after:O}: {schedule.NextDueTime(after):O}";
 
     // The reference: looks at the wall clock every quarter of an hour. A job is due if the clock has reached or skipped a matching time.
     private static IEnumerable<DateTimeOffset> WatchWallClock(TimeZoneInfo zone, DateTimeOffset[] times, bool repeats, Func<DateTime, bool> matches)

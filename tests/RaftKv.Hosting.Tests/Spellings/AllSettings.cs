@@ -25,7 +25,7 @@ internal static class AllSettings
         .. Options(typeof(RaftKvClientOptions)).Where(option => option.Key != nameof(RaftKvClientOptions.EndPoints)).Select(InConnectionString),
         .. Bound<KeyValueStoreOptions>(options => options.FindMistakes()),
         .. Bound<RaftNodeOptions>(options => options.FindMistakes()),
-        .. FlagTable.All.Where(flag => flag.Value.Kind != FlagKind.Ignored && flag.Key != "config-file").Select(flag => new Setting(
+        .. FlagTable.FlagsByName.Where(flag => flag.Value.Kind != FlagKind.Ignored && flag.Key != "config-file").Select(flag => new Setting(
             Server, flag.Key, KindOf(flag.Value), ["command line", "environment", "YAML", "JSON"],
             (source, text) => ReadFlag(flag.Key, source, text, scratch))),
     ];
@@ -126,7 +126,7 @@ internal static class AllSettings
         (object? value, string messages) = Catching(() =>
         {
             FlagValues values = SettingsReader.Read(arguments, variables);
-            return (KindOf(FlagTable.All[name]) switch
+            return (KindOf(FlagTable.FlagsByName[name]) switch
             {
                 Kind.GoSwitch => values.GetBool(name),
                 Kind.GoNumber => values.GetNumber(name),

@@ -101,7 +101,7 @@ public sealed class FailingServiceTests
             await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, token);
             return new HttpResponseMessage();
         });
-        target.Time = time;
+        target.TimeProvider = time;
 
         IOException late = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
 

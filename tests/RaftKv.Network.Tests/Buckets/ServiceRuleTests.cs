@@ -106,7 +106,7 @@ public sealed class ServiceRuleTests
         const double BytesPerSecond = 250_000 / 8.0;
         ManualTime time = new();
         using MockBucket bucket = new(service);
-        ((BucketTarget)bucket.Target).Time = time;
+        ((BucketTarget)bucket.Target).TimeProvider = time;
         BackupJob job = new(bucket.Target, BackupKeyRing.None, null!, new BlockingJobRunner(time));
         List<TimeSpan> stalls = [];
         bucket.Received = bytes =>

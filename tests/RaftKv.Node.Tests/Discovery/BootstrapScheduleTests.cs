@@ -37,7 +37,7 @@ public sealed class BootstrapScheduleTests
         Replica replica = new Schedule(1).Any();
         replica.Hold(identity: 7, at: new LogIndex(4), new LogIndex(commit));
         replica.HasCommittedIdentity = wasCommittedBefore;
-        PeerReport query = new() { Node = new NodeId(99), Incarnation = 99, RunId = 99, Formats = LogFormatRange.First };
+        PeerReport query = new() { Node = new NodeId(99), Incarnation = 99, RunId = 99, SupportedFormats = LogFormatRange.First };
         Assert.Equal(reported, replica.Finder.RespondToProbe(query, replica.Address).ClusterIdentity);
     }
 
@@ -50,10 +50,10 @@ public sealed class BootstrapScheduleTests
             Node = new NodeId(1),
             Incarnation = -2,
             RunId = 3,
-            Formats = LogFormatRange.First,
+            SupportedFormats = LogFormatRange.First,
             Address = "[fd00::1]:7001",
             BootstrapObjection = "größer",
-            Proposal = bootstrap,
+            BootstrapProposal = bootstrap,
             IsProposalStarted = true,
             KnownAddresses = ["10.0.0.1:7001", "orders-1:7001"],
         };
@@ -192,10 +192,10 @@ public sealed class BootstrapScheduleTests
                 RunId = (long)_schedule.Random.NextUInt64(),
                 InitialVoterCount = _schedule.Voters,
                 MayBootstrap = true,
-                Formats = LibraryFormatVersions.RangeFor(1, 1),
+                SupportedFormats = LibraryFormatVersions.RangeFor(1, 1),
                 ActivatesFormats = true,
                 Address = Address,
-                StoredBinding = _bound,
+                StoredProposalBinding = _bound,
             },
             this,
             new SplittableRandom(_schedule.Random.NextUInt64()));
@@ -221,7 +221,7 @@ public sealed class BootstrapScheduleTests
             });
         }
 
-        public void PersistBinding(PeerReport report) => _schedule.Proposed.Add((_bound = report).Proposal!.Identity);
+        public void PersistProposalBinding(PeerReport report) => _schedule.Proposed.Add((_bound = report).BootstrapProposal!.Identity);
 
         public void Bootstrap(Configuration proposal)
         {
@@ -246,7 +246,7 @@ public sealed class BootstrapScheduleTests
             // The test checks only which proposals completed.
         }
 
-        public void ReportDuplicate(PeerReport other) => Assert.Fail("No directory is copied.");
+        public void ReportDuplicateNodeId(PeerReport other) => Assert.Fail("No directory is copied.");
 
         // A result for a process that has since restarted is dropped.
         private void Unless(PeerFinder asker, Action act)

@@ -28,10 +28,10 @@ internal sealed class SimulatedReplica : IPeerFinderHost
             MayBootstrap = true,
             ListedPeerCount = world.ListedPeers,
             Zone = world.Cluster.Options.ZoneOf!(node.Id),
-            Ordinal = world.Cluster.Options.OrdinalOf!(node.Id),
-            Formats = node.Formats,
+            PodOrdinal = world.Cluster.Options.OrdinalOf!(node.Id),
+            SupportedFormats = node.Formats,
             ActivatesFormats = true,
-            StoredBinding = BootstrapProposalFile.Read(node.Disk.Root),
+            StoredProposalBinding = BootstrapProposalFile.Read(node.Disk.Root),
         };
         Finder = new PeerFinder(options, this, new SplittableRandom(world.Random.NextUInt64()));
     }
@@ -114,10 +114,10 @@ internal sealed class SimulatedReplica : IPeerFinderHost
 
     public void SendProbe(string address, PeerReport request) => _world.Probe(this, address, request);
 
-    public void PersistBinding(PeerReport report)
+    public void PersistProposalBinding(PeerReport report)
     {
         BootstrapProposalFile.Write(Node.Disk.Root, report);
-        _world.Bound(this, report.Proposal!);
+        _world.Bound(this, report.BootstrapProposal!);
     }
 
     public void Bootstrap(Configuration proposal)
@@ -140,7 +140,7 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         throw new SimulationException($"Member {Node.Id} reports two clusters, at {first.Address} and {other.Address}.");
 
     // The report is true only if a restored copy of the deployment runs this member too.
-    public void ReportDuplicate(PeerReport other)
+    public void ReportDuplicateNodeId(PeerReport other)
     {
         if (_world.Neighbor?.Running.Any(twin => twin.Node.Id == Node.Id && twin.Address == other.Address) != true)
             throw new SimulationException($"Member {Node.Id} reports a duplicate at {other.Address}.");

@@ -150,10 +150,10 @@ public sealed class LogRetentionPolicyTests
             Session = 1,
             GivesState = givesState,
             LogBytesKeptMax = keptBytesMax,
-            LogBytesKeptWhenLow = 3 << 20,
+            LogBytesKeptWhenLowOnSpace = 3 << 20,
             IsShortOfSpace = () => _isShort,
             IsLowOnSpace = () => _isLow,
-            ErasedThrough = () => _erased,
+            GetErasedThroughIndex = () => _erased,
         };
         LogRetentionPolicy retention = new(options, core.Status, () => _followers);
         if (sent is not null)

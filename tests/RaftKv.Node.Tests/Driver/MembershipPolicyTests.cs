@@ -71,8 +71,8 @@ public sealed class MembershipPolicyTests
 
         string[] steps = decision is null ? [] : decision.NextLeader != NodeId.None ? [$"lead {decision.NextLeader}"] :
         [
-            .. decision.Promoted.Select(member => $"+{member}"), .. decision.Demoted.Select(member => $"-{member}"),
-            .. decision.Removed.Select(member => $"x{member}"),
+            .. decision.MembersToPromote.Select(member => $"+{member}"), .. decision.MembersToDemote.Select(member => $"-{member}"),
+            .. decision.MembersToRemove.Select(member => $"x{member}"),
         ];
         Assert.Equal(expected, string.Join(' ', steps));
         Assert.True(decision is null || decision.Description.Contains(", because ", StringComparison.Ordinal));
@@ -93,10 +93,10 @@ public sealed class MembershipPolicyTests
             {
                 MemberHealth[] next =
                 [
-                    .. members.Where(member => !decision.Removed.Contains(member.Id)).Select(member => member with
+                    .. members.Where(member => !decision.MembersToRemove.Contains(member.Id)).Select(member => member with
                     {
-                        Kind = decision.Promoted.Contains(member.Id) ? MemberKind.Voter
-                            : decision.Demoted.Contains(member.Id) ? MemberKind.Learner : member.Kind,
+                        Kind = decision.MembersToPromote.Contains(member.Id) ? MemberKind.Voter
+                            : decision.MembersToDemote.Contains(member.Id) ? MemberKind.Learner : member.Kind,
                     }),
                 ];
                 Assert.True(FailuresTolerated(next) >= FailuresTolerated(members) && Voters(next) >= Math.Min(wanted, Voters(members))
@@ -119,10 +119,10 @@ public sealed class MembershipPolicyTests
 
         Assert.Equal("010109000000000000000161", Convert.ToHexString(member));
         Assert.Equal("020D030000000000000009000000000000000100050001000100070000000000000078", Convert.ToHexString(leader));
-        MemberReport draining = new(9, IsStopping: false, null) { IsDraining = true, Ordinal = 2 };
+        MemberReport draining = new(9, IsStopping: false, null) { IsDraining = true, PodOrdinal = 2 };
         Assert.Equal("010209000000000000000002000000", Convert.ToHexString(draining.Encode()));
         Assert.Equal(draining, MemberReport.Decode(draining.Encode()));
-        MemberReport[] running = [draining with { UptimeInElectionTimeouts = 3 }, draining with { UptimeInElectionTimeouts = 3, Ordinal = null }];
+        MemberReport[] running = [draining with { UptimeInElectionTimeouts = 3 }, draining with { UptimeInElectionTimeouts = 3, PodOrdinal = null }];
         Assert.Equal("0106090000000000000000020000000300", Convert.ToHexString(running[0].Encode()));
         Assert.Equal(running, running.Select(static report => MemberReport.Decode(report.Encode())));
         Assert.Equal(member, MemberReport.Decode([.. member, 1])!.Encode());
@@ -161,9 +161,9 @@ public sealed class MembershipPolicyTests
             IsDraining = state is "draining" or "killed",
             StoppingTicks = state == "draining" ? Steady : 0,
             MayExit = state == "released",
-            EligibleTicks = state switch { "" or "unproven" or "crashed" => Steady, "new" => Steady - 1, _ => null },
+            TicksEligibleAsVoter = state switch { "" or "unproven" or "crashed" => Steady, "new" => Steady - 1, _ => null },
             Zone = parts.ElementAtOrDefault(1),
-            Ordinal = parts is [_, _, var ordinal] ? ordinal[0] - '0' : null,
+            PodOrdinal = parts is [_, _, var ordinal] ? ordinal[0] - '0' : null,
         };
     })];
 }

@@ -41,7 +41,7 @@ public sealed class IdentityFileTests
     public void A_crash_never_installs_the_temporary_file_of_an_earlier_attempt()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
-        disk.WriteFile(IdentityFile.TemporaryName, []);
+        disk.WriteFile(IdentityFile.TemporaryFileName, []);
         new CrashExplorer(disk, new SplittableRandom(2)).Watch(crashed => Assert.Equal(Identity, IdentityFile.Read(crashed.Root) ?? Identity));
 
         IdentityFile.Create(disk.Root, Identity);

@@ -67,7 +67,7 @@ public sealed class SharedLogTests : IDisposable
 
         await machine.Log!.BeginAsync(1);
         await Until.True(() => FilesWith(kept).Length == 2, "the quiet group's entries are copied");
-        await machine.Log.ReleaseAsync((await erasing.ProposeAsync(Bytes(1), Token)).Position.Index);
+        await machine.Log.ReleaseEntriesAsync((await erasing.ProposeAsync(Bytes(1), Token)).Position.Index);
         await Until.True(async () => await machine.Log.TryFinishAsync(1) is not null, "the erasure has finished");
         await host.DisposeAsync();
         Assert.Empty(FilesWith(secret));
@@ -143,7 +143,7 @@ public sealed class SharedLogTests : IDisposable
 
         public void Checkpoint() => Durable = Applied;
 
-        public void AttachLogEraser(ILogEraser log) => Log = log;
+        public void AttachLogEraser(ILogEraser logEraser) => Log = logEraser;
 
         public IMachineSnapshot OpenSnapshot(int activeFormat) => throw new NotSupportedException("A sole member sends no snapshots.");
 

@@ -16,7 +16,7 @@ internal static class FrameBody
     {
         FrameBuffer frames = new(Form);
         add(frames);
-        ReadOnlySequence<byte> arrived = new(frames.Written);
+        ReadOnlySequence<byte> arrived = new(frames.WrittenMemory);
         Assert.Equal(FrameStatus.Done, Frame.TryRead(ref arrived, Form, 1_000_000, out FrameKind read, out ReadOnlySequence<byte> body));
         Assert.Equal(kind, read);
         return body.ToArray();

@@ -30,7 +30,7 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         AdaptiveRequestLimiter limit = new(100, new MemoryQuota(1 << 20));
         _runner = new GroupRunner(
             () => Driver, static _ => null, publisher, limit, new LeaderLeaseClock(time, tick), new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10));
-        _runner.Publish();
+        _runner.PublishStatus();
     }
 
     public override NodeDriver Driver { get; }

@@ -69,7 +69,7 @@ public sealed class FrameTests
     {
         FrameBuffer other = new(Form with { ClusterTag = Form.ClusterTag + 1 });
         other.Add(FrameKind.Messages, [1]);
-        ReadOnlySequence<byte> arrived = new(other.Written);
+        ReadOnlySequence<byte> arrived = new(other.WrittenMemory);
         Assert.Equal(FrameStatus.WrongCluster, Read(ref arrived, out _, out _));
     }
 
@@ -147,7 +147,7 @@ public sealed class FrameTests
         byte[] orderly = new byte[100_000];
         byte[] random = new byte[100_000];
         new SplittableRandom(1).NextBytes(random);
-        WireFormat agreed = Form with { Features = WireFormat.CompressionFlag };
+        WireFormat agreed = Form with { FeatureFlags = WireFormat.CompressionFlag };
         Assert.InRange(LengthOf(agreed, orderly), 1, 1000);
         Assert.Equal(Frame.HeaderBytes + 100_000, LengthOf(agreed, random));
         Assert.Equal(Frame.HeaderBytes + 100_000, LengthOf(Form, orderly));
@@ -156,9 +156,9 @@ public sealed class FrameTests
         static int LengthOf(WireFormat format, byte[] body)
         {
             FrameBuffer buffer = new();
-            buffer.Begin();
+            buffer.BeginFrame();
             buffer.Write(body);
-            buffer.End(FrameKind.Messages, format, compressionThresholdBytes: 100);
+            buffer.EndFrame(FrameKind.Messages, format, compressionThresholdBytes: 100);
             return buffer.Length;
         }
     }
@@ -208,7 +208,7 @@ public sealed class FrameTests
     {
         FrameBuffer written = new(Form);
         written.Add(FrameKind.Messages, body);
-        return written.Written.ToArray();
+        return written.WrittenMemory.ToArray();
     }
 
     private static FrameStatus Read(ref ReadOnlySequence<byte> arrived, out FrameKind kind, out byte[] body)

@@ -45,7 +45,7 @@ public sealed class HandshakeRefusalTests
         using (PeerConnection accepted = PeerConnection.FromSocket(await listener.AcceptAsync(), 0))
         {
             HandshakeRefusal.Send(accepted, Format, text, (RefusalCode?)sent);
-            accepted.Linger();
+            accepted.LingerBeforeClose();
         }
 
         HandshakeRefusal refusal = (await dialing).Refusal!;

@@ -153,10 +153,10 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using Socket member = await IntroducedAsync(One);
         FrameBuffer frames = new(Form);
-        frames.Begin();
+        frames.BeginFrame();
         frames.AddMessage(Beat(new NodeId(3), Two, 1));
-        frames.End(FrameKind.Messages);
-        await member.SendAsync(frames.Written, TestContext.Current.CancellationToken);
+        frames.EndFrame(FrameKind.Messages);
+        await member.SendAsync(frames.WrittenMemory, TestContext.Current.CancellationToken);
         await Loopback.ReadToEndAsync(member);
         await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.EndsWith("a frame is malformed", Assert.Single(_log.Lines(RefusedEvent)), StringComparison.Ordinal);
@@ -237,11 +237,11 @@ public sealed class TcpTransportTests : IAsyncDisposable
         using PeerSender sender =
             new(options, Two, address, new PeerConnector(options, () => ""), new SendQueueMemoryLimiter(1024 * 1024), _atOne, threads);
         threads.Add(sender.Run);
-        await Until.True(() => sender.Formats is not null, "the members are connected");
+        await Until.True(() => sender.PeerFormats is not null, "the members are connected");
         Task requesting = Task.Run(
             () =>
             {
-                while (sender.Formats is not null)
+                while (sender.PeerFormats is not null)
                 {
                 }
             },
@@ -270,7 +270,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         FrameBuffer portion = Assert.Single(queue.Take(out _, out _));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
         Assert.Equal(bytes, room.UsedBytes);
-        queue.Return(portion);
+        queue.ReturnToPool(portion);
         Assert.Equal(0, room.UsedBytes);
         Assert.True(queue.TryAdd(Beat(One, Two, 3)));
     }
@@ -289,7 +289,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         FrameBuffer taken = Assert.Single(stuck.Take(out _, out _));
         stuck.Close();
         Assert.Equal(5 * bytes, room.UsedBytes);
-        stuck.Return(taken);
+        stuck.ReturnToPool(taken);
         Assert.False(stuck.TryAdd(Beat(One, Two, 1)));
         other.Clear();
         Assert.Equal(0, room.UsedBytes);
@@ -343,7 +343,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
             VersionMin = versionMin,
             VersionMax = versionMax,
         }.Encode());
-        await socket.SendAsync(hello.Written);
+        await socket.SendAsync(hello.WrittenMemory);
         return socket;
     }
 

@@ -142,14 +142,14 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
         int equal = 0;
         for (int i = 0; i < 20; i++)
         {
-            pauses.Add(one.Next().TotalMilliseconds);
-            equal += pauses[^1] == two.Next().TotalMilliseconds ? 1 : 0;
+            pauses.Add(one.NextDelay().TotalMilliseconds);
+            equal += pauses[^1] == two.NextDelay().TotalMilliseconds ? 1 : 0;
         }
         for (int i = 0; i < pauses.Count; i++)
             Assert.InRange(pauses[i], Math.Min(1000, 20 << Math.Min(i, 6)) / 2.0, Math.Min(1000, 20 << Math.Min(i, 6)));
         Assert.Equal(0, equal);
         one.Reset();
-        Assert.InRange(one.Next().TotalMilliseconds, 10, 20);
+        Assert.InRange(one.NextDelay().TotalMilliseconds, 10, 20);
     }
 
     public async ValueTask DisposeAsync()
@@ -170,7 +170,7 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
             To = to.Id,
             Purpose = purpose,
         }.Encode());
-        await socket.SendAsync(hello.Written);
+        await socket.SendAsync(hello.WrittenMemory);
         return socket;
     }
 

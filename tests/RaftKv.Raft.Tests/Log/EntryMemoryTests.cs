@@ -47,7 +47,7 @@ public sealed class EntryMemoryTests
     {
         RaftLog log = Filled(EntryChunk.EntriesMax + 1);
         log.TruncateFrom(log.LastIndex);
-        log.Audit();
+        log.CheckInvariants();
         Assert.Equal(EntryChunk.EntriesMax * Entry.OverheadBytes, log.BytesInMemory);
     }
 

@@ -66,9 +66,9 @@ public sealed class LogInvariantCheckerTests
     {
         RaftLog log = LogOf(1, 1);
         ConfigurationHistory history = new(new RaftRestore { Configuration = Configuration.Of(1) });
-        history.Audit(log);
+        history.CheckInvariants(log);
         history.Append(new LogIndex(2), Configuration.Of(1, 2));
-        Assert.Throws<InvariantViolationException>(() => history.Audit(log));
+        Assert.Throws<InvariantViolationException>(() => history.CheckInvariants(log));
     }
 
     private static RaftLog LogOf(params long[] terms)

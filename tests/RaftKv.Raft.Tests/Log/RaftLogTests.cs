@@ -58,7 +58,7 @@ public sealed class RaftLogTests
         log.ShrinkWindow(0, new LogIndex(EntryChunk.EntriesMax));
         Assert.Equal(new LogIndex(EntryChunk.EntriesMax + 1), log.FirstInMemory);
         log.ShrinkWindow(0, log.LastIndex);
-        Assert.False(log.InWindow(log.LastIndex));
+        Assert.False(log.IsInMemory(log.LastIndex));
         Assert.Equal(0, log.BytesInMemory);
     }
 

@@ -68,7 +68,7 @@ public sealed class TermRunsTests
 
     private static void RequireEqual(LogTermMap runs, List<long> list, int first)
     {
-        Assert.Equal(list.Count - 1, runs.Last.Value);
+        Assert.Equal(list.Count - 1, runs.LastIndex.Value);
         for (int i = 0; i < list.Count + 1; i++)
             Assert.Equal(i >= first && i < list.Count ? new Term(list[i]) : null, runs.TermAt(new LogIndex(i)));
         for (long term = 0; term <= list[^1] + 1; term++)

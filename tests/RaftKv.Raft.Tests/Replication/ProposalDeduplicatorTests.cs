@@ -31,12 +31,12 @@ public sealed class ProposalDeduplicatorTests
     public void An_active_session_is_not_evicted_by_newer_sessions()
     {
         ProposalDeduplicator taken = new();
-        Assert.True(taken.TryMarkSeen(new NodeId(2), session: 0, requestId: 0));
+        Assert.True(taken.TryMarkSeen(new NodeId(2), sessionId: 0, requestId: 0));
         for (int session = 1; session <= 200; session++)
         {
             Assert.True(taken.TryMarkSeen(new NodeId(3), session, requestId: 0));
-            Assert.True(taken.TryMarkSeen(new NodeId(2), session: 0, requestId: session));
+            Assert.True(taken.TryMarkSeen(new NodeId(2), sessionId: 0, requestId: session));
         }
-        Assert.False(taken.TryMarkSeen(new NodeId(2), session: 0, requestId: 0));
+        Assert.False(taken.TryMarkSeen(new NodeId(2), sessionId: 0, requestId: 0));
     }
 }

@@ -32,7 +32,7 @@ public sealed class ElectionRuleTests
     public void A_candidate_waits_three_of_its_own_flushes_longer_for_votes()
     {
         _group.Run("nodes 3 prevote=off", "slow 1", "campaign 1", "tick 1 count=6", "fast 1");
-        _group.Run($"tick 1 count={_group[1].Protocol.ElectionTimeout + (3 * 5) - 2}");
+        _group.Run($"tick 1 count={_group[1].Protocol.ElectionTimeoutTicks + (3 * 5) - 2}");
         Assert.Equal(new Term(1), _group[1].Term);
         _group.Run("tick 1");
         Assert.Equal(new Term(2), _group[1].Term);

@@ -222,7 +222,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         Require(history.CountAfter(leader.Commit) <= 1, "one configuration change at a time");
         bool isOwn = history.Index > leader.Commit && leader.Protocol.Log.TermAt(history.Index) == leader.Term;
         // An entry that only repeats the initial configuration for later members is not a change.
-        bool isChange = !history.Current.Equals(history.At(history.Index.Previous));
+        bool isChange = !history.Current.Equals(history.ConfigurationAt(history.Index.Previous));
         bool mayChange = leader.Protocol.Log.TermAt(leader.Commit) == leader.Term;
         Require(!isOwn || !isChange || mayChange, "no configuration change before a commit in the term");
     }
@@ -231,7 +231,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     private void RequireSpoken(RaftCore leader)
     {
         ConfigurationHistory history = leader.Protocol.Configurations;
-        Configuration before = history.At(history.Index.Previous);
+        Configuration before = history.ConfigurationAt(history.Index.Previous);
         Require(history.Current.Format.IsAtLeast(before.Format), "the format never goes down");
         if (history.Index <= leader.Commit || history.Current.Format == before.Format)
             return;
@@ -245,11 +245,12 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     {
         foreach (PeerProgress peer in ((LeaderRole)leader.Protocol.Role).Replicator.Peers)
         {
-            if (leader.Protocol.Log.TermAt(peer.Match) is not { } term || members.FirstOrDefault(member => member.Id == peer.Id) is not { } member)
+            if (leader.Protocol.Log.TermAt(peer.MatchIndex) is not { } term
+                || members.FirstOrDefault(member => member.Id == peer.Id) is not { } member)
                 continue;
             bool isExempt = member.Disk.HardState.Term > leader.Term
                 || !leader.Protocol.Configuration.Admits(member.Id, incarnation(member.Id));
-            bool isHeld = isExempt || member.Disk.Holds(new LogPosition(term, peer.Match));
+            bool isHeld = isExempt || member.Disk.Holds(new LogPosition(term, peer.MatchIndex));
             Require(isHeld, "what a leader counts as acknowledged is on the member's disk");
         }
     }

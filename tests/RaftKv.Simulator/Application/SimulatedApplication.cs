@@ -193,7 +193,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     private void Start(SimulatedNode node)
     {
-        Replica replica = new(node, workload.Store(node));
+        Replica replica = new(node, workload.StoreOf(node));
         _replicas[node.Id] = replica;
         foreach (FeatureWorkload feature in _features.Values.Where(_ => replica.IsAlive))
             feature.Start(replica);
@@ -205,8 +205,9 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         while (true)
         {
             List<long> leases = [];
-            Inspect(view => leases = [.. from entry in LeaseRecord.ReadAll(view) where entry.Record?.TimeToLive >= RevokedMillisMin select entry.Id]);
-            if (Cluster.Leader is { IsWorking: true } node && new Replica(node, workload.Store(node)) is var leader)
+            Inspect(view =>
+                leases = [.. from entry in LeaseRecord.ReadAll(view) where entry.Record?.TimeToLiveMillis >= RevokedMillisMin select entry.Id]);
+            if (Cluster.Leader is { IsWorking: true } node && new Replica(node, workload.StoreOf(node)) is var leader)
                 await Task.WhenAll(leases.Select(lease => TryAsync(leader, async () => await leader.Store.Leases.RevokeAsync(lease))));
             await workload.PauseAsync(FeatureWorkload.Second);
         }

@@ -150,7 +150,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
         _unusedLeases.RemoveAll(lease => view.GetBlob(BlobNames.Lease(lease)) is null);
         foreach (ExpiringItem item in _items.Where(item => view.Revision >= item.Revision).ToArray())
         {
-            if (view.Get(KeyRange.Bytes(item.Key)) is null)
+            if (view.Get(KeyRange.ToUtf8(item.Key)) is null)
             {
                 _items.Remove(item);
                 _app.MarkExercised(ExercisedFeature.Expiry);

@@ -27,7 +27,7 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
     public static void Draw(WorkloadPlan plan)
     {
         plan.Enable();
-        plan.Repeat(plan.Random.Chance(0.25) ? 1 : 0, $"burst {WaiterConcurrencyLimiter.AdmittedMax + 8}");
+        plan.Repeat(plan.Random.Chance(0.25) ? 1 : 0, $"burst {WaiterConcurrencyLimiter.AdmittedWaitersMax + 8}");
         plan.Repeat(1 + plan.Random.Next(3), "burst 4");
         plan.Repeat(plan.Random.Next(2), "revoke");
     }

@@ -127,7 +127,7 @@ internal sealed class QueueWorkload : FeatureWorkload
     {
         Item item = _ledger.Add(delay, failures: random.Chance(0.5) ? 0 : random.Next(5));
         item.HasDate = delay != ParkedDelay && random.Chance(delay > TimeSpan.Zero ? 0.4 : 0.05);
-        QueueDueTime due = item.HasDate ? store.Time.GetUtcNow() + delay : delay;
+        QueueDueTime due = item.HasDate ? store.TimeProvider.GetUtcNow() + delay : delay;
         if (random.Chance(0.5))
         {
             (item.Id, Operation enqueue) = await store.Queues.PrepareScheduleAsync(Queue, item.Number, IntType, due);

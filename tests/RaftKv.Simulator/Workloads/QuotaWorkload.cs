@@ -61,7 +61,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         if (_app.Now < _compactAt || !_app.Cluster.Nodes.Any(_app.Monitor.IsFull) || _app.Leader is not { } leader)
             return;
         _compactAt = _app.Now + Second;
-        _app.Workload.FailRunOnError(_app.TryAsync(leader, () => leader.Store.HistoryMonitor.Policy.ReadLimit() > 0
+        _app.Workload.FailRunOnError(_app.TryAsync(leader, () => leader.Store.HistoryMonitor.Policy.ReadLimitBytes() > 0
             ? Task.CompletedTask
             : _app.Workload.CompactAsync(leader.Node, leader.Store.Status.Revision)));
     }
@@ -101,7 +101,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         try
         {
             for (int bytes = 0; bytes < QuotaBytes; bytes += ItemBytes)
-                await store.PutAsync(KeyRange.Bytes("~overwritten"), Incompressible(random));
+                await store.PutAsync(KeyRange.ToUtf8("~overwritten"), Incompressible(random));
         }
         catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
         {
@@ -112,7 +112,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
 
     private bool HasItems()
     {
-        (bool hasItems, KeyRange items) = (true, new QueueKeys(Queue).Items.All);
+        (bool hasItems, KeyRange items) = (true, new QueueKeys(Queue).Items.AllKeys);
         _app.Inspect(view => hasItems = view.Range(new() { Key = items.Start, RangeEnd = items.End!.Value, CountOnly = true }).Count > 0);
         return hasItems;
     }

@@ -30,7 +30,7 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
         if (words is not ["burst"])
             throw UnknownAction(words);
         await replica.Store.DropOldValuesAsync(
-            KeyRange.Bytes(BackupWorkloadActions.CacheKeyPrefix), KeyRange.Bytes(BackupWorkloadActions.CacheValuePrefix));
+            KeyRange.ToUtf8(BackupWorkloadActions.CacheKeyPrefix), KeyRange.ToUtf8(BackupWorkloadActions.CacheValuePrefix));
         List<Task> calls = [];
         for (int i = 0; i < 10; i++)
         {

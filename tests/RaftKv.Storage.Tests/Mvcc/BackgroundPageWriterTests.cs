@@ -37,7 +37,7 @@ public class BackgroundPageWriterTests
                 Put(store, ++batch);
                 // The background thread may be slow to start, so wait until it has either stalled or finished its work.
                 long begun = store.Trees.Pages.Spiller.BatchesStarted;
-                var waiter = new Thread(() => store.Trees.Pages.Spiller.WaitFor(begun));
+                var waiter = new Thread(() => store.Trees.Pages.Spiller.WaitForBatch(begun));
                 waiter.Start();
                 Assert.True(SpinWait.SpinUntil(() => hangs.IsSet || !waiter.IsAlive, TimeSpan.FromMinutes(2)));
             }

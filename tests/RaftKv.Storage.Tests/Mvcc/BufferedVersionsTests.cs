@@ -18,7 +18,7 @@ public class BufferedVersionsTests
         {
             using MvccStore one = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Waiting);
             using MvccStore other = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, AtOnce);
-            one.VersionBuffer.RecentKeysMax = (long)seed * 3;
+            one.BufferedVersionWriter.RecentKeysMax = (long)seed * 3;
             var ones = new MvccScenario(new SplittableRandom(seed), 150, 100) { RaisesFormatAt = 0 };
             var others = new MvccScenario(new SplittableRandom(seed), 150, 100) { RaisesFormatAt = 0 };
             long waited = 0;
@@ -28,9 +28,9 @@ public class BufferedVersionsTests
                 others.Batch(other);
                 if (step % 5 == 4)
                     one.Checkpoint();
-                one.MergeStep(5);
-                waited += BufferedVersionLookup.Count(one.Trees.Current.Trees);
-                Assert.Equal(0, BufferedVersionLookup.Count(other.Trees.Current.Trees));
+                one.MergeBufferedStep(5);
+                waited += BufferedVersionLookup.Count(one.Trees.CurrentState.Trees);
+                Assert.Equal(0, BufferedVersionLookup.Count(other.Trees.CurrentState.Trees));
                 if (step % 10 == 9)
                     Assert.Equal(Seen(other), Seen(one));
             }
@@ -50,7 +50,7 @@ public class BufferedVersionsTests
             store.Checkpoint();
             Put(store, 1);
             before = Seen(store);
-            Assert.Equal(400, BufferedVersionLookup.Count(store.Trees.Current.Trees));
+            Assert.Equal(400, BufferedVersionLookup.Count(store.Trees.CurrentState.Trees));
             store.Checkpoint();
         }
         using (MvccStore store = MvccStore.Open(disk.Root, AtOnce))
@@ -60,7 +60,8 @@ public class BufferedVersionsTests
             {
             }
             Assert.Equal(
-                (0, 0), (BufferedVersionLookup.Count(store.Trees.Current.Trees), store.Trees.Current.Trees[MvccTreeId.BufferedVersions].Count));
+                (0, 0),
+                (BufferedVersionLookup.Count(store.Trees.CurrentState.Trees), store.Trees.CurrentState.Trees[MvccTreeId.BufferedVersions].Count));
             Assert.Equal(before, Seen(store));
             store.Checkpoint();
             Assert.Empty(store.Check().Defects);

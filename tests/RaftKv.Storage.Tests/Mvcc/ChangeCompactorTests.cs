@@ -53,9 +53,9 @@ public class ChangeCompactorTests
         Commit(store, batch => batch.Put(Key, [1]));
         Commit(store, batch => batch.Compact(batch.Revision));
         Sweep(store, changesMax);
-        Assert.Equal(1, store.Trees.Current.Trees[MvccTreeId.Revisions].Count);
-        Assert.Equal(0, store.Trees.Current.Trees[MvccTreeId.History].Count);
-        Assert.Equal(0, store.Trees.Current.MetaFields[MvccMetaField.EmbeddedVersionCount]);
+        Assert.Equal(1, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count);
+        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].Count);
+        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MvccMetaField.EmbeddedVersionCount]);
         Assert.Empty(store.Check().Defects);
     }
 
@@ -69,7 +69,7 @@ public class ChangeCompactorTests
         {
             PutOften(store, puts);
             store.CompactStep(puts);
-            return store.Trees.Current.Trees[MvccTreeId.Revisions].Count;
+            return store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count;
         }
         Assert.Equal(115_000, CountAfter(5000));
         Assert.Equal(110_000, CountAfter(5000));
@@ -116,7 +116,7 @@ public class ChangeCompactorTests
         Sweep(store, 64);
         store.Checkpoint();
         store.Checkpoint();
-        Assert.Equal(2000, store.Trees.Current.Trees[MvccTreeId.Revisions].Count);
+        Assert.Equal(2000, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count);
         Assert.InRange(store.UsedBytes, 0, before / 2);
     }
 

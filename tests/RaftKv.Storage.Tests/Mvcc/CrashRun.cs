@@ -46,7 +46,7 @@ internal sealed class CrashRun
         _explorer.Watch(Verify);
         using (MvccStore store = MvccStore.Open(_disk.Root, Options))
         {
-            store.VersionBuffer.RecentKeysMax = 5;
+            store.BufferedVersionWriter.RecentKeysMax = 5;
             for (int step = 1; step <= _shape.Steps; step++)
                 Step(store, step);
             if (_shape.Fills)
@@ -64,8 +64,8 @@ internal sealed class CrashRun
         _index = _scenario.Index;
         Record(store);
         store.CompactStep(10);
-        store.MergeStep(5);
-        store.ConvertStep(5);
+        store.MergeBufferedStep(5);
+        store.ConvertValuesStep(5);
         if (step % 4 == 0)
             store.ShrinkStep(5);
         if (_random.Chance(0.3))

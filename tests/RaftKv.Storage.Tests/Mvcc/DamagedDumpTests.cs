@@ -109,7 +109,7 @@ public class DamagedDumpTests
         store.Trees.File.Write(store.Trees.LastCheckpoint.Trees[MvccTreeId.Keys].Root.Page, new byte[1024]);
 
         Assert.Throws<StorageCorruptException>(() => DumpTests.Dump(store));
-        Assert.NotNull(store.Damage);
+        Assert.NotNull(store.CorruptionError);
     }
 
     private static byte[] SmallDump()

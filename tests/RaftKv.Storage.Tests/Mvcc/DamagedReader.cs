@@ -20,15 +20,15 @@ internal sealed class DamagedReader : IDisposable
         var alone = new MetaPage
         {
             PageSizeBytes = meta.PageSizeBytes,
-            Sequence = meta.Sequence,
-            Transaction = meta.Transaction,
+            CheckpointSequence = meta.CheckpointSequence,
+            TransactionId = meta.TransactionId,
             PageCount = meta.PageCount,
             FreeList = PagePointer.None,
             Trees = meta.Trees,
             MetaFields = meta.MetaFields,
         };
         file.AsSpan(0, 2 * MetaPage.SlotBytes).Clear();
-        alone.Write(file.AsSpan((int)(meta.Sequence % 2) * MetaPage.SlotBytes));
+        alone.Write(file.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.SlotBytes));
         var disk = new SimulatedDisk(new SplittableRandom(1));
         disk.WriteFile(MvccStore.FileName, file);
         _store = MvccStore.Open(disk.Root, new MvccOptions { CacheBytes = 1 << 20 });

@@ -234,7 +234,7 @@ public class DumpTests
         while (store.CompactStep())
         {
         }
-        Storage.Trees.TreeState state = store.Trees.Current;
+        Storage.Trees.TreeState state = store.Trees.CurrentState;
         return (state.Trees[MvccTreeId.History].Count, state.Trees[MvccTreeId.Revisions].Count, state.MetaFields[MvccMetaField.EmbeddedVersionCount]);
     }
 }

@@ -33,8 +33,8 @@ public class HistorySweeperTests
         while (store.CompactStep())
         {
         }
-        Assert.Equal(2, store.Trees.Current.Trees[MvccTreeId.Revisions].Count);
-        Assert.Equal(0, store.Trees.Current.Trees[MvccTreeId.History].Count);
+        Assert.Equal(2, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count);
+        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].Count);
     }
 
     [Theory]
@@ -60,8 +60,8 @@ public class HistorySweeperTests
         while (store.CompactStep(changesMax))
         {
         }
-        Assert.Equal(1, store.Trees.Current.Trees[MvccTreeId.Revisions].Count);
-        Assert.Equal(0, store.Trees.Current.Trees[MvccTreeId.History].Count);
+        Assert.Equal(1, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count);
+        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].Count);
     }
 
     [Fact]
@@ -75,8 +75,8 @@ public class HistorySweeperTests
         while (store.CompactStep(10))
             slices++;
         Assert.InRange(slices, 15, 20);
-        Assert.Equal(52, store.Trees.Current.Trees[MvccTreeId.Revisions].Count);
-        Assert.Equal(51, store.Trees.Current.Trees[MvccTreeId.History].Count);
+        Assert.Equal(52, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count);
+        Assert.Equal(51, store.Trees.CurrentState.Trees[MvccTreeId.History].Count);
     }
 
     [Theory]
@@ -100,8 +100,8 @@ public class HistorySweeperTests
             RangeResult all = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = 23 });
             Assert.Equal("02", Assert.Single(all.Items.Select(item => Convert.ToHexString(item.Key.Span))));
         }
-        Assert.Equal(2, store.Trees.Current.Trees[MvccTreeId.Revisions].Count);
-        Assert.Equal(1, store.Trees.Current.Trees[MvccTreeId.History].Count);
+        Assert.Equal(2, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count);
+        Assert.Equal(1, store.Trees.CurrentState.Trees[MvccTreeId.History].Count);
     }
 
     [Theory]
@@ -126,8 +126,8 @@ public class HistorySweeperTests
         while (store.CompactStep(changesMax))
         {
         }
-        Assert.Equal(store.Trees.Current.Trees[MvccTreeId.Keys].Count, store.Trees.Current.Trees[MvccTreeId.Revisions].Count);
-        Assert.Equal(0, store.Trees.Current.Trees[MvccTreeId.History].Count);
+        Assert.Equal(store.Trees.CurrentState.Trees[MvccTreeId.Keys].Count, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].Count);
+        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].Count);
     }
 
     [Theory]

@@ -121,7 +121,7 @@ public class KeyEraserTests(ITestOutputHelper output)
         for (bool any = cursor.SeekFirst(); any; any = cursor.MoveNext())
         {
             ReadOnlySpan<byte> value = cursor.Value;
-            string stored = Convert.ToHexString(cursor.IsOverflow ? value[..^OverflowReference.Bytes] : value);
+            string stored = Convert.ToHexString(cursor.IsOverflow ? value[..^OverflowReference.SizeBytes] : value);
             entries.Add($"{Convert.ToHexString(cursor.CopyKey())} {cursor.IsOverflow} {stored}");
         }
         store.Trees.EndRead(reader);

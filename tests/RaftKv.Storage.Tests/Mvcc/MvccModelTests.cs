@@ -50,11 +50,11 @@ public class MvccModelTests
             if (store.CheckpointDue)
                 store.Checkpoint();
             if (random.Chance(0.3))
-                store.MergeStep(1 + random.Next(20));
+                store.MergeBufferedStep(1 + random.Next(20));
             if (random.Chance(0.3))
                 store.CompactStep(1 + random.Next(20));
             if (random.Chance(0.3))
-                store.ConvertStep(1 + random.Next(10));
+                store.ConvertValuesStep(1 + random.Next(10));
             if (random.Chance(0.1))
                 store.ShrinkStep(1 + random.Next(10));
             if (random.Chance(0.03))
@@ -68,7 +68,7 @@ public class MvccModelTests
     private static MvccStore Open(SimulatedDisk disk, MvccOptions options)
     {
         MvccStore store = MvccStore.Open(disk.Root, options);
-        store.VersionBuffer.RecentKeysMax = 20;
+        store.BufferedVersionWriter.RecentKeysMax = 20;
         return store;
     }
 

@@ -103,13 +103,13 @@ public class MvccShrinkTests
         PutOver(store, rounds: 6);
         Assert.True(store.FileBytes > 3 * store.UsedBytes / 2, $"{store.FileBytes} bytes for {store.UsedBytes} in use are no load");
         long before = disk.BytesWritten;
-        Assert.True(store.IdleShrinker.ReleaseSurplus());
+        Assert.True(store.IdleShrinker.ReleaseSurplusPages());
         Assert.True(disk.ReadFile("store.db").Length < 13 * store.UsedBytes / 10, $"{store.FileBytes} bytes for {store.UsedBytes} in use");
         // The writes are the load's remaining dirty pages, plus the moved pages.
         long written = disk.BytesWritten - before;
         Assert.True(written < 2 * store.UsedBytes, $"{written} bytes written for {store.UsedBytes} in use");
         before = disk.BytesWritten;
-        Assert.True(store.IdleShrinker.ReleaseSurplus());
+        Assert.True(store.IdleShrinker.ReleaseSurplusPages());
         Assert.Equal(before, disk.BytesWritten);
         AssertHasNewest(store, 6);
     }
@@ -137,9 +137,9 @@ public class MvccShrinkTests
         using (store.BeginRead())
         {
             PutOver(store, rounds: 4);
-            Assert.False(store.IdleShrinker.ReleaseSurplus());
+            Assert.False(store.IdleShrinker.ReleaseSurplusPages());
         }
-        Assert.True(store.IdleShrinker.ReleaseSurplus());
+        Assert.True(store.IdleShrinker.ReleaseSurplusPages());
         AssertHasNewest(store, 4);
     }
 
@@ -160,11 +160,11 @@ public class MvccShrinkTests
         store.Checkpoint();
         long written = disk.BytesWritten;
         // The pages of large values count as load, although such puts replace few tree pages.
-        Assert.True(store.IdleShrinker.ReleaseSurplus(pagesCreatedMax: made + 30));
+        Assert.True(store.IdleShrinker.ReleaseSurplusPages(pagesCreatedMax: made + 30));
         Assert.Equal(written, disk.BytesWritten);
         Assert.InRange(store.FileBytes, fileBytes * 9 / 10, fileBytes);
 
-        Assert.True(store.IdleShrinker.ReleaseSurplus(store.Trees.Shrinker.PagesCreated));
+        Assert.True(store.IdleShrinker.ReleaseSurplusPages(store.Trees.Shrinker.PagesCreated));
         Assert.InRange(store.FileBytes, store.UsedBytes, store.UsedBytes * 12 / 10);
         Assert.Empty(store.Check().Defects);
     }

@@ -35,7 +35,7 @@ public class PackedDamageTests
             });
 
             Assert.Contains("not an LZ4 block of 1000 bytes", Assert.Throws<StorageCorruptException>(() => store.TryGet(Key(Victim), out _)).Message);
-            Assert.NotNull(store.Damage);
+            Assert.NotNull(store.CorruptionError);
             Assert.Contains("not an LZ4 block", Assert.Single(store.Check().Defects));
         }
         Assert.Equal([Victim], SalvageLostKeys());

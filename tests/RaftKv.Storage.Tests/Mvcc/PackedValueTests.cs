@@ -168,14 +168,14 @@ public class PackedValueTests
         byte[] ValueOf(int number) => Value(number, 1000, isCompressible: number % 2 == 0);
         long before;
         uint hash;
-        using (MvccStore old = Open(_disk, StoreFormat.Buffered))
+        using (MvccStore old = Open(_disk, StoreFormat.BufferedVersions))
         {
             Put(old, Enumerable.Range(0, 2 * keys).Select(number => number % keys), ValueOf);
             Write(old, batch => batch.PutBlob("blob"u8, ValueOf(0)));
-            Assert.False(old.ConvertStep());
+            Assert.False(old.ConvertValuesStep());
             (before, hash) = (old.UsedBytes, HashOf(old));
             Write(old, batch => batch.RaiseFormat(StoreFormat.PackedValues));
-            Assert.True(old.ConvertStep());
+            Assert.True(old.ConvertValuesStep());
             old.Checkpoint();
         }
 
@@ -184,7 +184,7 @@ public class PackedValueTests
 
         AssertValues(store, keys, ValueOf);
         Assert.Equal(hash, HashOf(store));
-        Assert.Equal(0, store.Trees.Current.MetaFields[MetaPage.OverflowPagesField]);
+        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPagesField]);
         Assert.InRange(store.FileBytes, 0, before / 3);
         using MvccReadTransaction view = store.BeginRead();
         Assert.Equal(ValueOf(0), view.GetBlob("blob"u8));
@@ -194,14 +194,14 @@ public class PackedValueTests
     public void A_conversion_also_finds_the_values_that_are_replaced_while_it_runs()
     {
         const int keys = 100;
-        using MvccStore store = Open(_disk, StoreFormat.Buffered);
+        using MvccStore store = Open(_disk, StoreFormat.BufferedVersions);
         Put(store, Enumerable.Range(0, keys), number => Value(number, 1000));
         Write(store, batch => batch.RaiseFormat(StoreFormat.PackedValues));
 
-        for (int step = 1; store.ConvertStep(2); step++)
+        for (int step = 1; store.ConvertValuesStep(2); step++)
             Put(store, [Math.Max(0, keys - step)], _ => []);
 
-        Assert.Equal(0, store.Trees.Current.MetaFields[MetaPage.OverflowPagesField]);
+        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPagesField]);
         Assert.Empty(store.Check().Defects);
     }
 

@@ -31,7 +31,7 @@ public class PutBufferTests
             {
                 Assert.Equal(keys[i], buffer.Key(buffer[i]).ToArray());
                 Assert.Equal([(byte)i], buffer.Value(buffer[i]).ToArray());
-                Assert.Equal((i, i, i), (buffer[i].Lease, buffer[i].Revision, buffer[i].SubRevision));
+                Assert.Equal((i, i, i), (buffer[i].LeaseId, buffer[i].Revision, buffer[i].SubRevision));
             }
             buffer.Clear();
         }

@@ -177,11 +177,11 @@ public class StoreSalvageTests(ITestOutputHelper output)
         var scenario = new MvccScenario(random, 100, 200) { RaisesFormatAt = (seed % 3) switch { 0 => int.MaxValue, 1 => 20, _ => 0 } };
         var models = new Dictionary<long, VersionModel>();
         using MvccStore store = MvccStore.Open(disk.Root, Options);
-        store.VersionBuffer.RecentKeysMax = 8;
+        store.BufferedVersionWriter.RecentKeysMax = 8;
         for (int i = 0; i < 40; i++)
         {
             scenario.Batch(store);
-            store.MergeStep(4);
+            store.MergeBufferedStep(4);
             store.CompactStep(2);
             if (i % 20 != 10 && i != 39)
                 continue;
@@ -208,7 +208,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         using IStorageFile file = disk.Root.Open(Name);
         var keys = new List<byte[]>();
         TreeRoot[] trees = StoreFile.ReadMeta(file).Trees;
-        new SalvageTreeWalker(new PageFile(file, PageBytes), losses, trees[MetaPage.FragmentTree].Root).Walk(
+        new SalvageTreeWalker(new PageFile(file, PageBytes), losses, trees[MetaPage.FragmentTreeId].Root).Walk(
             StoreSalvagePart.History, trees[MvccTreeId.History], (key, _, _) => keys.Add(key.ToArray()));
         return keys;
     }
@@ -246,13 +246,13 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
         Assert.Equal(expected, hash);
         // The copy has no waiting versions.
-        Assert.Equal(source.Trees.Current.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count),
-            store.Trees.Current.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count));
-        Assert.Equal(0, store.Trees.Current.Trees[MvccTreeId.BufferedKeys].Count);
+        Assert.Equal(source.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count),
+            store.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count));
+        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.BufferedKeys].Count);
         // The count of overflow pages may differ, because the new file has different leaf boundaries and separators. Its values are packed.
-        long[] marks = source.Trees.Current.MetaFields[..MetaPage.OverflowPagesField];
+        long[] marks = source.Trees.CurrentState.MetaFields[..MetaPage.OverflowPagesField];
         marks[MetaPage.HasUnpackedValuesField] = 0;
-        Assert.Equal(marks, store.Trees.Current.MetaFields.SkipLast(1));
+        Assert.Equal(marks, store.Trees.CurrentState.MetaFields.SkipLast(1));
     }
 
     // Checks that the copy has exactly the data that the damaged store can still read, and that the report's ranges cover the rest.
@@ -300,7 +300,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         }
         store.Checkpoint();
         Assert.Empty(store.Check().Defects);
-        Assert.Equal([1L, 0, 1, 1], store.Trees.Current.Trees.Take(4).Select(tree => tree.Count));
+        Assert.Equal([1L, 0, 1, 1], store.Trees.CurrentState.Trees.Take(4).Select(tree => tree.Count));
     }
 
     private static bool IsIn(StoreSalvageLoss loss, ReadOnlySpan<byte> key)

@@ -73,7 +73,7 @@ public class WriteCostTests(ITestOutputHelper output)
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var random = new SplittableRandom(2);
         using MvccStore store = MvccStore.Open(disk.Root, options);
-        store.VersionBuffer.RecentKeysMax = lateKeysMax ?? store.VersionBuffer.RecentKeysMax;
+        store.BufferedVersionWriter.RecentKeysMax = lateKeysMax ?? store.BufferedVersionWriter.RecentKeysMax;
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
             batch.RaiseFormat(format);

@@ -42,10 +42,10 @@ public unsafe class PageDecoderTests
     {
         var meta = new MetaPage
         {
-            PageSizeBytes = PageBytes, Sequence = 4, Transaction = 9, PageCount = 100, FreeList = new PagePointer(7, 8),
+            PageSizeBytes = PageBytes, CheckpointSequence = 4, TransactionId = 9, PageCount = 100, FreeList = new PagePointer(7, 8),
             Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
         };
-        var bytes = new byte[MetaPage.Bytes];
+        var bytes = new byte[MetaPage.SizeBytes];
         meta.Write(bytes);
         Assert.Equal(100u, MetaPage.TryRead(bytes, "f", 0)!.PageCount);
         for (int i = 0; i < bytes.Length; i++)
@@ -59,14 +59,14 @@ public unsafe class PageDecoderTests
     [Fact]
     public void A_meta_page_of_a_later_format_is_rejected_with_its_version()
     {
-        var bytes = new byte[MetaPage.Bytes];
+        var bytes = new byte[MetaPage.SizeBytes];
         new MetaPage
         {
-            PageSizeBytes = PageBytes, Sequence = 1, Transaction = 0, PageCount = 8, FreeList = PagePointer.None,
+            PageSizeBytes = PageBytes, CheckpointSequence = 1, TransactionId = 0, PageCount = 8, FreeList = PagePointer.None,
             Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
         }.Write(bytes);
         bytes[8] = MetaPage.VersionMax + 1;
-        BitConverter.TryWriteBytes(bytes.AsSpan(MetaPage.Bytes - 4), PageChecksum.Of(bytes.AsSpan(0, MetaPage.Bytes - 4)));
+        BitConverter.TryWriteBytes(bytes.AsSpan(MetaPage.SizeBytes - 4), PageChecksum.Compute(bytes.AsSpan(0, MetaPage.SizeBytes - 4)));
         Assert.Contains($"version {MetaPage.VersionMax + 1}", Assert.Throws<StorageCorruptException>(() => MetaPage.TryRead(bytes, "f", 0)).Message,
             StringComparison.Ordinal);
     }
@@ -99,8 +99,8 @@ public unsafe class PageDecoderTests
         var bytes = new byte[PageBytes];
         using var builder = new NodePageBuilder(PageBytes, 1);
         byte* data = stackalloc byte[128];
-        byte* run = stackalloc byte[OverflowReference.Bytes];
-        new OverflowReference(8, PageChecksum.Of(new byte[30]), 30).Write(new Span<byte>(run, OverflowReference.Bytes));
+        byte* run = stackalloc byte[OverflowReference.SizeBytes];
+        new OverflowReference(8, PageChecksum.Compute(new byte[30]), 30).Write(new Span<byte>(run, OverflowReference.SizeBytes));
         var entries = new TreeNodeEntry[12];
         for (int i = 0; i < entries.Length; i++)
         {

@@ -23,7 +23,7 @@ public class PageRunSearchTests
             uint lowest = 0;
             for (uint page = 1, run = 0; page < at && lowest == 0; page++)
                 lowest = (run = free[page] ? run + 1 : 0) == length ? page + 1 - length : 0;
-            Assert.Equal(lowest, free.TakeContiguous(length, before: at));
+            Assert.Equal(lowest, free.TakeContiguous(length, beforePage: at));
         }
     }
 }

@@ -71,7 +71,7 @@ public sealed unsafe class TreePageCacheTests : IDisposable
         }
         var branch = new NodePage(_cache.Create(Branch, _writer));
         branch.Clear(Branch, PageKind.Branch, 1, 1, PageSizeBytes);
-        branch.Insert(0, default, isLong: false, NodePage.BranchCellHeaderBytes);
+        branch.Insert(0, default, isLongKey: false, NodePage.BranchCellHeaderBytes);
         branch.SetChild(0, new PagePointer(Child, 0));
         _cache.Checksums.MarkSpilled(Branch, 9);
 
@@ -94,7 +94,7 @@ public sealed unsafe class TreePageCacheTests : IDisposable
     {
         PageReader reader = store.Trees.BeginRead(out TreeState state);
         reader.Pin();
-        NodePage root = reader.Get(state.Trees[BTreeStore.Tree].Root);
+        NodePage root = reader.Get(state.Trees[BTreeStore.TreeId].Root);
         uint leaf = root.Child(0).Page;
         store.Trees.EndRead(reader);
         return leaf;

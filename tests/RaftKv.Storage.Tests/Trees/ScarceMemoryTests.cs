@@ -43,9 +43,9 @@ public class ScarceMemoryTests
         TreeStore store = plain.Trees;
         TreeTransaction transaction = store.BeginWrite();
         // The tree's page will be isolated and precede the others, so it is written first.
-        uint first = store.FreeList.Take();
-        store.FreeList.Take();
-        while (!store.Cache.Dirty.IsOverLimit)
+        uint first = store.FreeList.TakePage();
+        store.FreeList.TakePage();
+        while (!store.Cache.DirtyPages.IsOverLimit)
             MakePage(transaction);
         store.FreeList.Return(first);
         disk.Faults = operation =>
@@ -56,7 +56,7 @@ public class ScarceMemoryTests
         };
         transaction.BeginChange(usesReserve: false);
         long writes = disk.Writes;
-        Exception? failure = Record.Exception(() => store.Writer.Put(transaction, BTreeStore.Tree, Key(1), Value(1), isOverflow: false));
+        Exception? failure = Record.Exception(() => store.Writer.Put(transaction, BTreeStore.TreeId, Key(1), Value(1), isOverflow: false));
         disk.Faults = null;
         store.Rollback(transaction);
         Assert.Null(failure);
@@ -91,12 +91,12 @@ public class ScarceMemoryTests
             failure = Record.Exception(() => MakePage(transaction));
         }
         Assert.IsType<StorageBusyException>(failure);
-        Assert.All(transaction.Created, page => transaction.Free(page, transaction.Number));
+        Assert.All(transaction.CreatedPages, page => transaction.Free(page, transaction.Id));
         store.Commit(transaction);
     }
 
     private static void MakePage(TreeTransaction transaction)
-        => transaction.NewPage(out PagePointer page).Clear(page.Page, PageKind.Leaf, 0, transaction.Number, PageBytes);
+        => transaction.NewPage(out PagePointer page).Clear(page.Page, PageKind.Leaf, 0, transaction.Id, PageBytes);
 
     private static void Fill(BTreeStore store)
     {

@@ -15,7 +15,7 @@ public class RecordSearchTests
     public void A_record_is_found_at_any_offset(int filling)
     {
         var random = new SplittableRandom(1);
-        for (int at = 0; at <= 1024 - RecordHeader.Bytes; at += RecordHeader.AlignmentBytes)
+        for (int at = 0; at <= 1024 - RecordHeader.SizeBytes; at += RecordHeader.AlignmentBytes)
         {
             var bytes = new byte[1024 + random.Next(8)];
             Fill(bytes, filling, random);
@@ -31,7 +31,7 @@ public class RecordSearchTests
         for (int length = 0; length < 300; length++)
         {
             int found = RecordHeader.FindPossibleHeader(new byte[length]);
-            Assert.InRange(found, Math.Max(0, length - RecordHeader.Bytes + 1), Math.Max(0, length));
+            Assert.InRange(found, Math.Max(0, length - RecordHeader.SizeBytes + 1), Math.Max(0, length));
             Assert.Equal(0, found % RecordHeader.AlignmentBytes);
             var noise = new byte[length];
             Fill(noise, 1, random);
@@ -41,10 +41,10 @@ public class RecordSearchTests
 
     private static int Search(ReadOnlySpan<byte> bytes)
     {
-        for (int at = 0; at + RecordHeader.Bytes <= bytes.Length; at += RecordHeader.AlignmentBytes)
+        for (int at = 0; at + RecordHeader.SizeBytes <= bytes.Length; at += RecordHeader.AlignmentBytes)
         {
             at += RecordHeader.FindPossibleHeader(bytes[at..]);
-            if (at + RecordHeader.Bytes <= bytes.Length && RecordHeader.TryRead(bytes[at..], Seed, SegmentHeader.HeaderAreaBytes + at, out _))
+            if (at + RecordHeader.SizeBytes <= bytes.Length && RecordHeader.TryRead(bytes[at..], Seed, SegmentHeader.HeaderAreaBytes + at, out _))
                 return at;
         }
 
@@ -65,7 +65,7 @@ public class RecordSearchTests
             Type = (RecordType)(1 + random.Next((int)RecordType.Repair)),
             Flags = (RecordFlags)random.Next(4),
             Kind = (byte)random.Next(256),
-            Group = random.Next(1000),
+            GroupId = random.Next(1000),
             Index = random.Next(1 << 20),
             Tag = random.Next(1000),
         };

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Source: <see cref="SegmentLog.Relocate"/>.</summary>
+/// <summary>Source: <see cref="SegmentLog.RelocateEntries"/>.</summary>
 public sealed class RelocationTests
 {
     private static readonly WalOptions Options = new() { SegmentBytes = 64 << 10, PreparesAhead = false, SpareSegmentsMax = 0, Identity = 1 };
@@ -26,7 +26,7 @@ public sealed class RelocationTests
 
         CrashExplorer explorer = new(_disk, new SplittableRandom(2), statesMax: 6);
         explorer.Watch(Check);
-        log.BuiltInLog!.Relocate([1, 2]);
+        log.BuiltInLog!.RelocateEntries([1, 2]);
         explorer.Explore(Check);
         Assert.Equal(expected, Content(log));
         Assert.InRange(_disk.Files().Count, 1, 2);
@@ -44,7 +44,7 @@ public sealed class RelocationTests
                 log.Release(1, through);
             return DiskFault.None;
         };
-        log.BuiltInLog!.Relocate([1, 2]);
+        log.BuiltInLog!.RelocateEntries([1, 2]);
         _disk.Faults = null;
         Assert.Equal(through + 1, log.FirstIndex(1));
         AppendAndReopen(log);
@@ -58,7 +58,7 @@ public sealed class RelocationTests
         string file = _disk.Files()[0];
         int at = _disk.ReadFile(file).AsSpan().IndexOf(Payload(2, 4, 100));
         _disk.Corrupt(file, at);
-        Assert.Throws<StorageCorruptException>(() => log.BuiltInLog!.Relocate([1, 2]));
+        Assert.Throws<StorageCorruptException>(() => log.BuiltInLog!.RelocateEntries([1, 2]));
         _disk.Corrupt(file, at);
         Assert.Equal(expected, Content(log));
         AppendAndReopen(log);
@@ -68,7 +68,7 @@ public sealed class RelocationTests
     public void Damage_to_a_copy_is_reported_as_the_loss_of_its_entry()
     {
         using WriteAheadLog log = Fill(100);
-        log.BuiltInLog!.Relocate([1, 2]);
+        log.BuiltInLog!.RelocateEntries([1, 2]);
         _disk.Crash();
         string file = Assert.Single(_disk.Files());
         _disk.Corrupt(file, _disk.ReadFile(file).AsSpan().IndexOf(Payload(2, 4, 100)) - 1);

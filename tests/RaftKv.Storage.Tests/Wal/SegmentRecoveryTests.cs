@@ -76,8 +76,8 @@ public sealed class SegmentRecoveryTests
             _disk.Kill();
         });
         WalRecordInfo[] entries = Records(1, "Entry");
-        Zero(1, entries[1].Offset, RecordHeader.Bytes);
-        Zero(1, entries[2].Offset + RecordHeader.Bytes, 1);
+        Zero(1, entries[1].Offset, RecordHeader.SizeBytes);
+        Zero(1, entries[2].Offset + RecordHeader.SizeBytes, 1);
         using WriteAheadLog log = WalWorld.Open(_disk);
         Assert.NotNull(log.Recovery.TornTail);
         Assert.False(_disk.ReadFile(SegmentHeader.FileName(1)).AsSpan((int)entries[1].Offset).ContainsAnyExcept((byte)0));

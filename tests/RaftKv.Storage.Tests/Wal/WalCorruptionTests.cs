@@ -163,7 +163,7 @@ public sealed class WalCorruptionTests
     public void Random_bytes_are_never_a_record_header()
     {
         SplittableRandom random = new(11);
-        byte[] bytes = new byte[RecordHeader.Bytes];
+        byte[] bytes = new byte[RecordHeader.SizeBytes];
         for (int i = 0; i < Seeds.QuickRounds(200_000); i++)
         {
             random.NextBytes(bytes);

@@ -15,7 +15,7 @@ internal static class WalWorld
     /// <summary>The same options, but the next segment is prepared while the current segment is in use.</summary>
     public static WalOptions Ahead => new()
     {
-        SegmentBytes = SegmentBytes, Identity = 0x1234_5678_9ABC_DEF0, PreparesAhead = true, PreparesInline = true,
+        SegmentBytes = SegmentBytes, Identity = 0x1234_5678_9ABC_DEF0, PreparesAhead = true, PreparesSegmentsInline = true,
     };
 
     public static SimulatedDisk Disk(ulong seed = 1) => new(new SplittableRandom(seed));

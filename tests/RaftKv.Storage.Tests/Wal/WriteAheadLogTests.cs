@@ -200,7 +200,7 @@ public sealed class WriteAheadLogTests
                 return DiskFault.None;
             };
             // Subtract the header area, the two start records, the seal, the zero header after it, and the entry's own header.
-            byte[] payload = new byte[segments - SegmentHeader.HeaderAreaBytes - (5 * RecordHeader.Bytes)];
+            byte[] payload = new byte[segments - SegmentHeader.HeaderAreaBytes - (5 * RecordHeader.SizeBytes)];
             log.Append(WalWorld.With(batch => batch.AddEntry(1, 2, 2, 0, payload)));
             disk.Faults = null;
             Assert.Equal(segments, disk.ReadFile(SegmentHeader.FileName(2)).Length);

@@ -115,7 +115,7 @@ public sealed class BackupFormatTests
         entries.WriteMarker(BackupEntryKind.RecordTableStart);
         entries.WriteRecord("name"u8.ToArray(), "value"u8.ToArray());
         entries.WriteEnd(6);
-        return entries.Written;
+        return entries.WrittenMemory;
     }
 
     private static string PathOf(string name, [CallerFilePath] string thisFile = "") => Path.Combine(Path.GetDirectoryName(thisFile)!, name);

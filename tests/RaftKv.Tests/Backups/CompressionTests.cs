@@ -37,7 +37,7 @@ public sealed class CompressionTests : IAsyncDisposable
     {
         KeyValueStore store = await _site.OpenAsync(backup: null);
         await Node.Tests.Support.Until.True(
-            () => MachineFormat.CompressesSnapshots(store.Objects.Node.Status.ActiveFormat.Machine), "the format is active");
+            () => MachineFormat.CompressesSnapshots(store.ObjectHostServices.Node.Status.ActiveFormat.Machine), "the format is active");
         await FillAsync(store, "SECRET/");
         await store.DeleteAsync(KeyRange.Prefix("SECRET/"));
         await store.CompactAsync(await Site.PutAsync(store, "kept", "PUBLIC"));

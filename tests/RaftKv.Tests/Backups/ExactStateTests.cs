@@ -125,7 +125,7 @@ public sealed class ExactStateTests
 
         _ = isFromOneFile ? StoreRecovery.Restore(plain, file) : RestorePoint.Find(site.Newest).Restore(plain);
 
-        Assert.Equal(bound, (await site.OpenAsync(options)).HistoryMonitor.Policy.ReadLimit());
+        Assert.Equal(bound, (await site.OpenAsync(options)).HistoryMonitor.Policy.ReadLimitBytes());
     }
 
     private static async Task SetUsersAsync(KeyValueStore store, byte count) =>

@@ -129,7 +129,7 @@ public sealed class LineageTests
             });
         }
         entries.WriteEnd(name.Revision);
-        target.Files[name] = [.. BackupFrameCodec.Write(name, [entries.Written]).SelectMany(piece => piece.ToArray())];
+        target.Files[name] = [.. BackupFrameCodec.Write(name, [entries.WrittenMemory]).SelectMany(piece => piece.ToArray())];
         return name;
     }
 

@@ -46,7 +46,7 @@ public sealed class NarrowLinkTests
 
         public Task SaveAsync(int bytes)
         {
-            (Time, _job) = (_time, new BackupJob(this, BackupKeyRing.None, null!, new BlockingJobRunner(_time)));
+            (TimeProvider, _job) = (_time, new BackupJob(this, BackupKeyRing.None, null!, new BlockingJobRunner(_time)));
             _job.Start(() => WriteAsync("file", new MemoryStream(new byte[bytes]), default));
             return _job.Completion!;
         }

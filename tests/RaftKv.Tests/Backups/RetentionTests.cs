@@ -112,7 +112,8 @@ public sealed class RetentionTests
             [.. generations.Select(
                 (generation, at) => new BackupFileName(1, default, 0, at + 1, BackupFileName.CreateFullBackupId(generation, at << 2), 0))];
         BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { FromRevision = full.Revision })));
-        return BackupRetention.FindOutdatedFiles(history, new BackupState { LastFullBackup = fulls[^1], Generation = recordedGeneration }, keep: 2);
+        return BackupRetention.FindOutdatedFiles(
+            history, new BackupState { LastFullBackup = fulls[^1], Generation = recordedGeneration }, keepCount: 2);
     }
 
     private static Task<KeyValueStore> OpenAsync(Site site, BackupOptions backup, WallClock clock) => site.OpenAsync(new KeyValueStoreOptions

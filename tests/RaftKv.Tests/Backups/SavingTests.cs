@@ -44,7 +44,7 @@ public sealed class SavingTests
 
         static Task NextRoundAsync(SimulatedMember member)
         {
-            DateTimeOffset now = member.Store.Time.GetUtcNow();
+            DateTimeOffset now = member.Store.TimeProvider.GetUtcNow();
             return member.UntilAsync(() => member.Store.BackupStatus!.LastGood > now, "a backup round completes");
         }
     }

@@ -67,7 +67,7 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
 
         CollectedResults responses = Apply(MachineFormat.First, isAwaited: true, Greedy);
 
-        Assert.Equal(StoreCommandStatus.AppliedUnanswered, responses[0].Status);
+        Assert.Equal(StoreCommandStatus.AppliedWithoutResponse, responses[0].Status);
         Assert.Equal("1", Value("small"));
     }
 
@@ -135,7 +135,7 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
     private string? Value(string key)
     {
         using MvccReadTransaction snapshot = _machine.Store.BeginRead();
-        return snapshot.Get(KeyRange.Bytes(key)) is { } pair ? System.Text.Encoding.UTF8.GetString(pair.Value.Span) : null;
+        return snapshot.Get(KeyRange.ToUtf8(key)) is { } pair ? System.Text.Encoding.UTF8.GetString(pair.Value.Span) : null;
     }
 
     private CollectedResults Apply(int format, bool isAwaited, params Operation[] operations)

@@ -127,9 +127,10 @@ public sealed class BarrierTests
 
         await member.SettleAsync();
         Assert.InRange(
-            store.Calls.Count(static call => call == "Grant"), 1, WaiterConcurrencyLimiter.AdmittedMax + Callers / LocalBarrier.KeysPerLease + 1);
+            store.Calls.Count(static call => call == "Grant"), 1,
+            WaiterConcurrencyLimiter.AdmittedWaitersMax + Callers / LocalBarrier.KeysPerLease + 1);
         Assert.Equal(1, store.Calls.Count(static call => call == "Watch"));
-        Assert.InRange(inFlight.Max(), 1, 2 * WaiterConcurrencyLimiter.AdmittedMax);
+        Assert.InRange(inFlight.Max(), 1, 2 * WaiterConcurrencyLimiter.AdmittedWaitersMax);
         await LockTests.UntilInLineAsync(member, "b", 0);
     });
 

@@ -54,7 +54,7 @@ public sealed class CostTests
         StoreWorld world = new(seed: 1, members: 1);
         KeyValueStore member = world.Store(world.Cluster.Nodes[0]);
         InterposedMember store = new(member);
-        CoordinationServices process = new(store, member.Time);
+        CoordinationServices process = new(store, member.TimeProvider);
         TaskCompletionSource allArrived = new();
         List<Task> participants = [];
         if (primitive == "shared lock behind a writer")
@@ -64,7 +64,7 @@ public sealed class CostTests
         }
         for (int i = 0; i < count; i++)
         {
-            process = hasManyProcesses ? new CoordinationServices(store, member.Time) : process;
+            process = hasManyProcesses ? new CoordinationServices(store, member.TimeProvider) : process;
             participants.Add(ParticipateAsync(process, primitive, count, allArrived.Task));
             // Optimistic writers of one key retry after each conflict, so only their uncontended cost is constant.
             if (primitive is "counter" or "transaction")
@@ -113,7 +113,7 @@ public sealed class CostTests
                 await process.Counters.AddAsync("name");
                 break;
             case "transaction":
-                await process.Transactions.RunAsync(IncrementAsync, CancellationToken.None);
+                await process.TransactionRunner.RunAsync(IncrementAsync, CancellationToken.None);
                 break;
             default:
                 await using (await HoldAsync(process, primitive))

@@ -33,7 +33,7 @@ public sealed class CreateRevisionIndexTests
             using MvccReadTransaction newer = machine.Store.BeginRead();
             foreach (MvccReadTransaction snapshot in (MvccReadTransaction[])[newer, older])
             {
-                RangeQuery query = MvccQueries.Range(Queue, new RangeOptions
+                RangeQuery query = MvccQueries.CreateRangeQuery(Queue, new RangeOptions
                 {
                     SortBy = SortBy.CreateRevision,
                     Descending = random.Chance(0.5),
@@ -42,7 +42,7 @@ public sealed class CreateRevisionIndexTests
                     CreateRevisionMin = random.Chance(0.7) ? 0 : random.Next(snapshot.Revision + 5),
                     CreateRevisionMax = random.Chance(0.3) ? 0 : random.Next(snapshot.Revision + 5),
                 });
-                if (index.TryRange(snapshot, query) is not { } found)
+                if (index.TryReadRange(snapshot, query) is not { } found)
                     continue;
                 Assert.Equal(Describe(snapshot.Range(query)), Describe(found));
                 served++;

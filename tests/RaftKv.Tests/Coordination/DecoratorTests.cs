@@ -28,7 +28,7 @@ public sealed class DecoratorTests
 
         Assert.NotNull(await decorated.Queues.TakeAsync("mail").AsTask().WaitAsync(OneMember.RequestTime));
         Assert.Same(time, StoreEnvironment.CustomLeaseClockOf(decorated));
-        Assert.Same(store.Time, StoreEnvironment.TimeProviderOf(decorated));
+        Assert.Same(store.TimeProvider, StoreEnvironment.TimeProviderOf(decorated));
     }
 
     [Fact]

@@ -5,7 +5,7 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>An <see cref="Interposed"/> that coordination treats as a network client with the member's simulated clock and scheduler.</summary>
 internal sealed class InterposedClient(KeyValueStore member) : Interposed(member), IRemoteStore
 {
-    public TimeProvider Time { get; } = member.Time;
+    public TimeProvider TimeProvider { get; } = member.TimeProvider;
 
     public bool IsPlainEtcd => false;
 }

@@ -76,7 +76,7 @@ public sealed class OptimisticTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
-        OptimisticTransactionRunner runner = new CoordinationServices(member.Store, time).Transactions;
+        OptimisticTransactionRunner runner = new CoordinationServices(member.Store, time).TransactionRunner;
 
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await runner.RunAsync(
             async keys =>

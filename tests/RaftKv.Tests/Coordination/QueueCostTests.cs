@@ -28,7 +28,7 @@ public sealed class QueueCostTests
     {
         (InterposedMember store, string name) = (new(member.Store), $"jobs-{inWork}");
         for (int i = 0; i < inWork + 2 * Samples; i++)
-            await store.Queues.EnqueueAsync(name, KeyRange.Bytes($"{i}"));
+            await store.Queues.EnqueueAsync(name, KeyRange.ToUtf8($"{i}"));
         List<QueueItem> held = [];
         while (held.Count < inWork)
             held.Add((await store.Queues.TakeAsync(name, NoWait))!);

@@ -67,14 +67,14 @@ public sealed class QueueDelayTests
     public void A_consumer_that_has_dropped_a_late_delay_reads_the_queue_again_when_that_delay_is_next()
     {
         QueueItemIndex index = new();
-        for (int i = 0; index.Delayed.Count == i; i++)
+        for (int i = 0; index.DelayedItems.Count == i; i++)
             index.Set(new DelayedItem($"{i}", Start.AddSeconds(i)));
-        while (index.Delayed.Count > 1)
-            index.Remove(index.Delayed.Min!.Id);
+        while (index.DelayedItems.Count > 1)
+            index.Remove(index.DelayedItems.Min!.Id);
         index.Set(new DelayedItem("latest", Start.AddYears(1)));
         Assert.False(index.IsNextDelayedItemEvicted);
 
-        index.Remove(index.Delayed.Min!.Id);
+        index.Remove(index.DelayedItems.Min!.Id);
 
         Assert.True(index.IsNextDelayedItemEvicted);
     }
@@ -88,7 +88,7 @@ public sealed class QueueDelayTests
             member.Cluster.Nodes[0].Conditions.WallClockErrorMicros = hours * 3_600_000_000L;
             Task<Task<QueueItem?>> first = Task.WhenAny(member.Stores.Select(static store => store.Queues.TakeAsync("jobs").AsTask()));
             await member.SettleAsync();
-            (TimeProvider right, TimeSpan delay) = (member.Stores[2].Time, TimeSpan.FromSeconds(8));
+            (TimeProvider right, TimeSpan delay) = (member.Stores[2].TimeProvider, TimeSpan.FromSeconds(8));
             DateTimeOffset due = right.GetUtcNow() + delay;
 
             await member.Stores[producer].Queues.ScheduleAsync("jobs", default, isDate ? due : delay);

@@ -16,7 +16,7 @@ public sealed class QueueTests
     {
         KeyValueStore store = member.Store;
         foreach (string item in new[] { "a", "b", "c" })
-            await store.Queues.EnqueueAsync("jobs", KeyRange.Bytes(item));
+            await store.Queues.EnqueueAsync("jobs", KeyRange.ToUtf8(item));
 
         QueueItem first = (await store.Queues.TakeAsync("jobs"))!;
         await using QueueItem? second = await store.Queues.TakeAsync("jobs");
@@ -50,7 +50,7 @@ public sealed class QueueTests
                 await item.CompleteAsync();
             }
         }));
-        await Task.WhenAll(Enumerable.Range(0, 60).Select(i => processes[i % 2].Queues.EnqueueAsync("jobs", KeyRange.Bytes($"{i:d2}")).AsTask()));
+        await Task.WhenAll(Enumerable.Range(0, 60).Select(i => processes[i % 2].Queues.EnqueueAsync("jobs", KeyRange.ToUtf8($"{i:d2}")).AsTask()));
         for (int i = 0; i < 8; i++)
             await member.Store.Queues.EnqueueAsync("jobs", "end"u8.ToArray());
         await takers;
@@ -139,7 +139,7 @@ public sealed class QueueTests
     [Fact]
     public void Parallel_takes_without_a_wait_return_null_only_when_no_item_is_ready() => SimulatedMember.Run(3, null, async member =>
     {
-        await Task.WhenAll(Enumerable.Range(0, 100).Select(i => member.Store.Queues.EnqueueAsync("jobs", KeyRange.Bytes($"{i}")).AsTask()));
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(i => member.Store.Queues.EnqueueAsync("jobs", KeyRange.ToUtf8($"{i}")).AsTask()));
 
         foreach (int expected in (int[])[48, 48, 4, 0])
         {
@@ -201,5 +201,6 @@ public sealed class QueueTests
     }
 
     private static Task UntilWaitingAsync(SimulatedMember member, int processes) =>
-        member.UntilAsync(async () => await member.Store.CountAsync(new QueueKeys("jobs").WaitingProcesses.All) == processes, "the consumers wait");
+        member.UntilAsync(
+            async () => await member.Store.CountAsync(new QueueKeys("jobs").WaitingProcesses.AllKeys) == processes, "the consumers wait");
 }

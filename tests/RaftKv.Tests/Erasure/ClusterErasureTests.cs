@@ -134,7 +134,7 @@ public sealed class ClusterErasureTests
     {
         SimulatedNode learner = OpenWithLearner();
         _world.Run(Store.Records.ChangeAsync(
-            [.. Enumerable.Range(100, FormerMemberRecordCleaner.CountMax + 10).Select(
+            [.. Enumerable.Range(100, FormerMemberRecordCleaner.RecordCountMax + 10).Select(
                 static id => FormerMemberRecords.CreateAddChange(new NodeId(id), address: null))]));
 
         Leave(learner);
@@ -142,7 +142,7 @@ public sealed class ClusterErasureTests
 
         NodeId[] listed = [.. Status().FormerMembers.Select(static member => member.NodeId)];
         Assert.Equal(
-            (FormerMemberRecordCleaner.CountMax + 1, true, true), (listed.Length, listed.Contains(NodeId.None), listed.Contains(learner.Id)));
+            (FormerMemberRecordCleaner.RecordCountMax + 1, true, true), (listed.Length, listed.Contains(NodeId.None), listed.Contains(learner.Id)));
     }
 
     [Long]

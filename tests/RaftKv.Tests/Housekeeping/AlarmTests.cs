@@ -23,7 +23,7 @@ public sealed class AlarmTests
         RaftKvException full = await Assert.ThrowsAsync<RaftKvException>(async () =>
         {
             for (int i = 0; i < 1000; i++)
-                await store.PutAsync(KeyRange.Bytes($"k{i}"), value, cancellationToken: Cancel);
+                await store.PutAsync(KeyRange.ToUtf8($"k{i}"), value, cancellationToken: Cancel);
         });
         Assert.Equal((RaftKvError.NoSpace, WriteOutcome.NotApplied), (full.Error, full.Outcome));
         Assert.InRange(store.Status.StoreBytesUsed, BytesMax / 2, BytesMax);

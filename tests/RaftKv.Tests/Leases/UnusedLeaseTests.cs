@@ -82,7 +82,7 @@ public sealed class UnusedLeaseTests
         Assert.All(ids, id => Assert.True(leases.TryGrant(id, timeToLive: 1000, grantIndex: 1)));
         batch.Put("k"u8, "v"u8, ids[0]);
 
-        leases.ApplyReadings(new RecordLeaseTimesCommand(
+        leases.ApplyRemainingTimes(new RecordLeaseTimesCommand(
             1, [.. ids.Select(static id => new LeaseRemainingTime(id, 1, LeaseRemainingTime.UnusedLeaseMarker))]), index: 2);
 
         Assert.Equal([true, false], ids.Select(leases.Exists));

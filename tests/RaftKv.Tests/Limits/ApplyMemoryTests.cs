@@ -95,7 +95,7 @@ public sealed class ApplyMemoryTests : IDisposable
         CollectedResults results = Apply([.. Enumerable.Repeat(put, 10)]);
 
         Assert.Equal(3, Enumerable.Range(0, 10).Count(i => results[i].Status == StoreCommandStatus.Applied));
-        Assert.Equal((StoreCommandStatus.AppliedUnanswered, 12), (results[9].Status, _machine.Store.Revision));
+        Assert.Equal((StoreCommandStatus.AppliedWithoutResponse, 12), (results[9].Status, _machine.Store.Revision));
     }
 
     public void Dispose()

@@ -111,7 +111,8 @@ public sealed class HistoryBytesTests
         Assert.Equal(isBounded, await store.Records.GetAsync(PredatesPeers) is null);
 
         await store.Records.ChangeAsync([store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0)!]);
-        await Until.True(() => store.HistoryMonitor.Policy.ReadLimit() == 256 * Megabyte, "an object or an integration has bounded the small store");
+        await Until.True(
+            () => store.HistoryMonitor.Policy.ReadLimitBytes() == 256 * Megabyte, "an object or an integration has bounded the small store");
     }
 
     [Theory]
@@ -131,7 +132,7 @@ public sealed class HistoryBytesTests
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
 
-        Assert.Equal(0, store.HistoryMonitor.Policy.ReadLimit());
+        Assert.Equal(0, store.HistoryMonitor.Policy.ReadLimitBytes());
         await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "the decision is recorded");
     }
 
@@ -158,7 +159,7 @@ public sealed class HistoryBytesTests
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
 
-        Assert.Equal(256 * Megabyte, store.HistoryMonitor.Policy.ReadLimit());
+        Assert.Equal(256 * Megabyte, store.HistoryMonitor.Policy.ReadLimitBytes());
         Assert.Null(store.HistoryMonitor.Policy.PendingRecordCommand);
     }
 

@@ -38,7 +38,7 @@ public sealed class UnhandledExceptionTests
         await using KeyValueStore store = isPrepared ? KeyValueStore.Prepare(options) : await KeyValueStore.OpenAsync(options);
         await store.StartAsync();
 
-        using ITimer timer = store.Time.CreateTimer(_ => throw Broken, null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        using ITimer timer = store.TimeProvider.CreateTimer(_ => throw Broken, null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
 
         RaftKvException reason = await Assert.ThrowsAsync<RaftKvException>(() => store.Completion);
         Assert.Same(Broken, reason.GetBaseException());
@@ -50,7 +50,7 @@ public sealed class UnhandledExceptionTests
         LineLogger log = new();
         await using KeyValueStore store = KeyValueStore.Prepare(new KeyValueStoreOptions { DataDirectory = "unused", LoggerFactory = log });
 
-        using ITimer timer = store.Time.CreateTimer(_ => throw Broken, null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        using ITimer timer = store.TimeProvider.CreateTimer(_ => throw Broken, null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
 
         await Until.True(() => log.Lines.Any(line => line.StartsWith("Periodic work", StringComparison.Ordinal)), "it is logged");
     }

@@ -58,7 +58,7 @@ public sealed partial class ObjectLimitTests
     public async Task A_snapshot_that_does_not_fit_is_compressed_or_reported_and_never_fills_the_store(bool isCompressible)
     {
         await using OneMember member = await OneMember.OpenAsync(storeBytesMax: 16 << 20);
-        await Until.True(() => member.Store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
+        await Until.True(() => member.Store.ObjectHostServices.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
         using ReplicatedObject<Bank> bank = Open(member.Store);
         await bank.ExecuteAsync(new Grow(5 << 20, isCompressible));
         await bank.SnapshotAsync();
@@ -70,7 +70,7 @@ public sealed partial class ObjectLimitTests
 
         Assert.Equal(isCompressible ? null : RaftKvError.NoSpace, (failure as RaftKvException)?.Error);
         Assert.Equal(isCompressible, bank.Warning?.Contains("Raise StoreBytesMax", StringComparison.Ordinal) != true);
-        Assert.Equal(0, new StoredObjectReader(member.Store.Objects.Reader, Keys).ReadOrphanChunkRevision());
+        Assert.Equal(0, new StoredObjectReader(member.Store.ObjectHostServices.Reader, Keys).ReadOrphanChunkRevision());
         await member.PutAsync("still writable");
         await bank.ExecuteAsync(new Grow(1, isCompressible));
         Assert.Equal((5 << 20) + 2, await Open(member.Store).QueryAsync(state => state.Notes.Sum(note => note.Length)));
@@ -86,7 +86,7 @@ public sealed partial class ObjectLimitTests
         Open(store);
         world.Cluster.Run(30_000_000);
 
-        Assert.Equal(0, world.Run(store.CountAsync(Keys.Chunks)));
+        Assert.Equal(0, world.Run(store.CountAsync(Keys.ChunkKeys)));
     }
 
     private static ReplicatedObject<Bank> Open(KeyValueStore store) => store.OpenObject<Bank, LimitJson>("bank");

@@ -31,7 +31,7 @@ public sealed class ObjectOutcomeTests
         await held.Task;
 
         Task rejected = PostAsync(replicas[0], 0, PostingKind.Rejected).AsTask();
-        await Until.True(async () => await cluster.Members[1].CountAsync(Keys.Entries) == 1, "the command is stored");
+        await Until.True(async () => await cluster.Members[1].CountAsync(Keys.EntryKeys) == 1, "the command is stored");
 
         Assert.Equal(0, await PostAsync(replicas[1], 1));
         Assert.Equal(1, Assert.Single(await ReadAsync(replicas[2])));
@@ -135,7 +135,7 @@ public sealed class ObjectOutcomeTests
         KeyValueStore store = world.Store(world.Cluster.Nodes[0]);
         long revision = store.Status.Revision;
         world.Cluster.Run(120 * Second);
-        Assert.Equal((revision, 0), (store.Status.Revision, store.ReplicatedObjects.ActiveCount));
+        Assert.Equal((revision, 0), (store.Status.Revision, store.ReplicatedObjects.ActiveRunnerCount));
     }
 
     [Theory]
@@ -177,7 +177,7 @@ public sealed class ObjectOutcomeTests
         world.Cluster.Run(180 * Second);
 
         // A request and a hash.
-        Assert.Equal((revision + 2, 0), (store.Status.Revision, store.ReplicatedObjects.ActiveCount));
+        Assert.Equal((revision + 2, 0), (store.Status.Revision, store.ReplicatedObjects.ActiveRunnerCount));
     }
 
     [Fact]

@@ -24,7 +24,7 @@ public sealed class ObjectSnapshotTests
         await Until.True(async () => await member.Store.CountAsync(Keys.SnapshotHeaderKey) == 1, "a snapshot is stored");
         await SnapshotAndTruncateAsync(member.Store, bank);
 
-        Assert.Equal(0, await member.Store.CountAsync(Keys.Entries));
+        Assert.Equal(0, await member.Store.CountAsync(Keys.EntryKeys));
         Assert.Equal(2_400_000, await Open(member.Store).QueryAsync(state => state.Notes.Sum(note => note.Length)));
     }
 
@@ -67,9 +67,9 @@ public sealed class ObjectSnapshotTests
         ReadOnlyMemory<byte> late = new ObjectLogEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true);
         await member.Store.TransactAsync(Transaction.Always(Operation.Put(key, late), Operation.Put(Keys.EntryCounterKey.Start, default)));
 
-        await new SnapshotWriter(member.Store.Objects, Keys).TruncateAsync(snapshot);
+        await new SnapshotWriter(member.Store.ObjectHostServices, Keys).TruncateLogAsync(snapshot);
 
-        Assert.Equal(1, await member.Store.CountAsync(Keys.Entries));
+        Assert.Equal(1, await member.Store.CountAsync(Keys.EntryKeys));
         Assert.Equal((5, "late"), await Open(member.Store).QueryAsync(state => (state.Notes.Count, state.Notes[^1])));
     });
 
@@ -78,7 +78,7 @@ public sealed class ObjectSnapshotTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         // A new store takes a few ticks to activate the format in which old values are dropped.
-        await Until.True(() => member.Store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
+        await Until.True(() => member.Store.ObjectHostServices.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
         using ReplicatedObject<Bank> bank = Open(member.Store);
         string name = Incompressible.Text(100_000);
         for (int i = 0; i < 60; i++)
@@ -242,7 +242,7 @@ public sealed class ObjectSnapshotTests
     private static async Task SnapshotAndTruncateAsync(KeyValueStore store, ReplicatedObject<Bank> bank)
     {
         await bank.SnapshotAsync();
-        await new SnapshotWriter(store.Objects, Keys).TruncateAsync(
+        await new SnapshotWriter(store.ObjectHostServices, Keys).TruncateLogAsync(
             SnapshotHeader.Read((await store.GetAsync(Keys.SnapshotHeaderKey.Start))!).Revision);
     }
 }

@@ -284,7 +284,7 @@ public sealed partial class ObjectUpgradeTests
         _world.Cluster.Run(10 * Second);
 
         Assert.Equal(WriteOutcome.Unknown, Assert.IsType<RaftKvException>(call.Exception?.InnerException).Outcome);
-        Assert.Equal(1, _world.Run(Store(1).CountAsync(new ObjectKeyLayout("shop").Failures)));
+        Assert.Equal(1, _world.Run(Store(1).CountAsync(new ObjectKeyLayout("shop").FailureKeys)));
         Assert.Equal(0, _world.Run(next.QueryAsync(bank => bank.Notes.Count)));
     }
 
@@ -326,7 +326,7 @@ public sealed partial class ObjectUpgradeTests
         for (int round = 1; round <= 2; round++)
         {
             _world.Cluster.Run(60 * Second);
-            Assert.Equal(0, Store(0).ReplicatedObjects.ActiveCount);
+            Assert.Equal(0, Store(0).ReplicatedObjects.ActiveRunnerCount);
             long revision = _world.Run(Store(1).PutAsync("other", "key")).Revision;
             if (round == 2)
                 Run(Store(1).CompactAsync(revision));
@@ -335,7 +335,7 @@ public sealed partial class ObjectUpgradeTests
             _world.Cluster.Run(Second / 2);
 
             Assert.Equal(round, _world.Run(shops[7].QueryAsync(shop => shop.Sold, serializable: true)));
-            Assert.Equal(1, Store(0).ReplicatedObjects.ActiveCount);
+            Assert.Equal(1, Store(0).ReplicatedObjects.ActiveRunnerCount);
         }
     }
 

@@ -81,7 +81,7 @@ public sealed class ReplicatedObjectTests
 
         Assert.Contains("add [JsonSerializable(typeof(Note))]", unknown.Message, StringComparison.Ordinal);
         Assert.Equal(RequestError.RequestTooLarge, large.Error);
-        Assert.Equal(0, await member.Store.CountAsync(new ObjectKeyLayout("bank").Entries));
+        Assert.Equal(0, await member.Store.CountAsync(new ObjectKeyLayout("bank").EntryKeys));
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class ReplicatedObjectTests
 
         await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => bank.ExecuteAsync(largest).AsTask()));
         await bank.SnapshotAsync();
-        await new SnapshotWriter(store.Objects, new ObjectKeyLayout(name)).TruncateAsync(store.Status.Revision);
+        await new SnapshotWriter(store.ObjectHostServices, new ObjectKeyLayout(name)).TruncateLogAsync(store.Status.Revision);
 
         await Assert.ThrowsAsync<InvalidRequestException>(async () => await bank.ExecuteAsync(new Note(largest.Text + "x")));
         Assert.Equal(5, await store.OpenObject<Bank, BankJson>(name).QueryAsync(state => state.Notes.Count));

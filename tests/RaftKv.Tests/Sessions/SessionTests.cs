@@ -46,7 +46,7 @@ public sealed class SessionTests : IDisposable
 
         StoreResult late = Apply(Operation.Put("k", "old"), new SessionStamp(7, 3, 1, CreatesSession: true));
 
-        Assert.Equal((StoreCommandStatus.GivenUp, 2), (late.Status, late.Revision));
+        Assert.Equal((StoreCommandStatus.AbandonedBySender, 2), (late.Status, late.Revision));
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class SessionTests : IDisposable
         Operation deletion = Operation.Delete(KeyRange.All, new DeleteOptions { ReturnPrevious = true });
 
         Assert.Equal(StoreCommandStatus.Applied, Apply(deletion, stamp).Status);
-        Assert.Equal(StoreCommandStatus.AppliedUnanswered, Apply(deletion, stamp).Status);
+        Assert.Equal(StoreCommandStatus.AppliedWithoutResponse, Apply(deletion, stamp).Status);
     }
 
     [Theory]
@@ -75,7 +75,7 @@ public sealed class SessionTests : IDisposable
 
         StoreResult again = Apply(swap, stamp, MachineFormat.Newest);
 
-        Assert.Equal((StoreCommandStatus.AppliedUnanswered, (WriteEffect)effect), (again.Status, again.Effect));
+        Assert.Equal((StoreCommandStatus.AppliedWithoutResponse, (WriteEffect)effect), (again.Status, again.Effect));
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class SessionTests : IDisposable
             Apply(Operation.Put("k", "v"), new SessionStamp(session, 0, 1, CreatesSession: true));
         Restart();
 
-        Assert.Equal(StoreCommandStatus.SessionForgotten, Apply(Operation.Put("k", "v"), new SessionStamp(1, 0, 2, CreatesSession: false)).Status);
+        Assert.Equal(StoreCommandStatus.SessionEvicted, Apply(Operation.Put("k", "v"), new SessionStamp(1, 0, 2, CreatesSession: false)).Status);
         Assert.Equal(StoreCommandStatus.Applied, Apply(Operation.Put("k", "v"), new SessionStamp(2, 0, 2, CreatesSession: false)).Status);
     }
 
@@ -99,7 +99,7 @@ public sealed class SessionTests : IDisposable
 
         for (int session = 1; session <= Large; session++)
         {
-            StoreCommandStatus expected = session > 2 ? StoreCommandStatus.GivenUp : StoreCommandStatus.SessionForgotten;
+            StoreCommandStatus expected = session > 2 ? StoreCommandStatus.AbandonedBySender : StoreCommandStatus.SessionEvicted;
             Assert.Equal(
                 expected, Apply(Operation.Put("k", "v"), new SessionStamp(session, SessionStamp.SlotsMax - 1, 1, CreatesSession: false)).Status);
         }
@@ -116,7 +116,7 @@ public sealed class SessionTests : IDisposable
             Apply(read, new SessionStamp(7, slot, 1, CreatesSession: false));
 
         Assert.Equal(StoreCommandStatus.Applied, Apply(read, new SessionStamp(7, 1, 1, CreatesSession: false)).Status);
-        Assert.Equal(StoreCommandStatus.AppliedUnanswered, Apply(read, new SessionStamp(7, Writes, 1, CreatesSession: false)).Status);
+        Assert.Equal(StoreCommandStatus.AppliedWithoutResponse, Apply(read, new SessionStamp(7, Writes, 1, CreatesSession: false)).Status);
         StoreResult refused = Apply(Operation.Put("k", "v", new PutOptions { Lease = 9 }), new SessionStamp(7, Writes, 2, CreatesSession: false));
         Assert.Equal(refused.Status, Apply(Operation.Put("k", "v"), new SessionStamp(7, Writes, 2, CreatesSession: false)).Status);
     }

@@ -49,7 +49,7 @@ internal sealed class ConfigFileReader
     public static FlagValues Read(string path)
     {
         ConfigFileReader file = new(path);
-        file.Set(section: null, file.Load());
+        file.ApplyToFlags(section: null, file.Load());
         return file._values;
     }
 
@@ -67,8 +67,10 @@ internal sealed class ConfigFileReader
                 parser.Consume<DocumentEnd>();
                 if (document is Scalar scalar && IsNull(scalar))
                     continue;
-                foreach (string key in settings is not null && document is Dictionary<string, object> later ? [.. later.Keys] : Array.Empty<string>())
-                    _values.Ignored.Add((key, "only the file's first document is used"));
+                foreach (string key in settings is not null && document is Dictionary<string, object> laterDocument
+                    ? [.. laterDocument.Keys]
+                    : Array.Empty<string>())
+                    _values.IgnoredSettings.Add((key, "only the file's first document is used"));
                 settings ??= document as Dictionary<string, object>
                     ?? throw new SettingsException($"{_path} holds no settings; write them as name: value");
             }
@@ -98,17 +100,17 @@ internal sealed class ConfigFileReader
     {
         if (parser.TryConsume<AnchorAlias>(out AnchorAlias? alias))
             return _anchors.GetValueOrDefault(alias.Value) ?? throw new YamlException(alias.Start, alias.End, $"unknown anchor {alias.Value}");
-        NodeEvent start = parser.Consume<NodeEvent>();
+        NodeEvent startEvent = parser.Consume<NodeEvent>();
         if (depth > DepthMax)
-            throw new YamlException(start.Start, start.End, "the file is nested too deeply");
-        object value = start switch
+            throw new YamlException(startEvent.Start, startEvent.End, "the file is nested too deeply");
+        object value = startEvent switch
         {
             SequenceStart => ParseList(parser, depth + 1),
             MappingStart => ParseMapping(parser, depth + 1),
-            _ => start,
+            _ => startEvent,
         };
-        if (!start.Anchor.IsEmpty)
-            _anchors[start.Anchor] = value;
+        if (!startEvent.Anchor.IsEmpty)
+            _anchors[startEvent.Anchor] = value;
         return value;
     }
 
@@ -123,20 +125,21 @@ internal sealed class ConfigFileReader
     private Dictionary<string, object> ParseMapping(IParser parser, int depth)
     {
         Dictionary<string, object> settings = [];
-        HashSet<string> inherited = [];
+        HashSet<string> inheritedKeys = [];
         while (!parser.TryConsume<MappingEnd>(out _))
         {
             Mark position = parser.Current!.Start;
             string key = (Parse(parser, depth) as Scalar)?.Value.Trim().ToLowerInvariant()
                 ?? throw new YamlException(position, position, "a key is not text; does the file contain an unexpanded {{ }} template?");
             object value = Parse(parser, depth);
-            if (IsSecuritySection(key) && settings.GetValueOrDefault(key) is Dictionary<string, object> && !inherited.Remove(key))
+            if (IsSecuritySection(key) && settings.GetValueOrDefault(key) is Dictionary<string, object> && !inheritedKeys.Remove(key))
                 throw new YamlException(position, position, $"{key} appears twice, and the first one would be ignored; merge them");
             if (key != "<<")
                 settings[key] = value;
-            foreach (Dictionary<string, object> merged in (key == "<<" ? value as List<object> ?? [value] : []).OfType<Dictionary<string, object>>())
+            foreach (Dictionary<string, object> mergedMapping in (key == "<<" ? value as List<object> ?? [value] : [])
+                .OfType<Dictionary<string, object>>())
             {
-                inherited.UnionWith(merged.Keys.Where(name => settings.TryAdd(name, merged[name])));
+                inheritedKeys.UnionWith(mergedMapping.Keys.Where(name => settings.TryAdd(name, mergedMapping[name])));
             }
         }
         return settings;
@@ -145,7 +148,7 @@ internal sealed class ConfigFileReader
     private static bool IsSecuritySection(string? section) =>
         section is MisspelledSettingDetector.ClientSection or MisspelledSettingDetector.PeerSection;
 
-    private void Set(string? section, Dictionary<string, object> settings)
+    private void ApplyToFlags(string? section, Dictionary<string, object> settings)
     {
         string prefix = section is null ? "" : FlagPrefixBySection[section];
         foreach ((string key, object value) in settings)
@@ -158,18 +161,18 @@ internal sealed class ConfigFileReader
             if (value is Scalar scalar && IsNull(scalar))
             {
                 if (scalar.Value.Length > 0)
-                    _values.NullSpellings[name] = scalar.Value;
+                    _values.YamlNullLiteralsByFlag[name] = scalar.Value;
             }
             else if (FlagPrefixBySection.ContainsKey(name))
             {
-                Set(name, value as Dictionary<string, object> ?? throw new SettingsException(
+                ApplyToFlags(name, value as Dictionary<string, object> ?? throw new SettingsException(
                     $"{_path}: {key} must contain nested settings of the form name: value"));
             }
-            else if (FlagTable.All.TryGetValue(name, out FlagDefinition? flag))
+            else if (FlagTable.FlagsByName.TryGetValue(name, out FlagDefinition? flag))
             {
                 // etcd ignored keys with a repeated prefix, so such a key must not override the same key without the prefix.
                 if (section != MisspelledSettingDetector.PeerSection || fullName != key || !settings.ContainsKey(key[prefix.Length..]))
-                    Set(flag, name, value);
+                    ApplyToFlags(flag, name, value);
             }
             else if (IsSecuritySection(section) && value is not Scalar { Value: "" })
             {
@@ -177,12 +180,12 @@ internal sealed class ConfigFileReader
             }
             else
             {
-                _values.Ignored.Add((name, "unrecognized key of the configuration file"));
+                _values.IgnoredSettings.Add((name, "unrecognized key of the configuration file"));
             }
         }
     }
 
-    private void Set(FlagDefinition flag, string name, object value)
+    private void ApplyToFlags(FlagDefinition flag, string name, object value)
     {
         List<object> items = value as List<object> ?? [value];
         if (!items.TrueForAll(item => item is Scalar))

@@ -14,13 +14,13 @@ internal static class FlagTable
     public static IReadOnlyList<FlagDefinition> IgnoredFlags { get; } = [.. IgnoredStorageFlags(), .. IgnoredProtocolFlags()];
 
     /// <summary>All flags, by each of their names.</summary>
-    public static IReadOnlyDictionary<string, FlagDefinition> All { get; } = SupportedFlags.Concat(IgnoredFlags).Concat(DiscoveryFlags())
+    public static IReadOnlyDictionary<string, FlagDefinition> FlagsByName { get; } = SupportedFlags.Concat(IgnoredFlags).Concat(DiscoveryFlags())
         .Append(new FlagDefinition("proxy", FlagKind.Text, "off"))
         .SelectMany(flag => flag.Names.Select(name => (name, flag))).ToDictionary();
 
     /// <summary>The discovery flags, which are unsupported. Ignoring them would make each member bootstrap its own cluster.</summary>
     public static IEnumerable<FlagDefinition> DiscoveryFlags() =>
-        Flags(FlagKind.Text, "", "discovery", "discovery-srv", "discovery-token", "discovery-endpoints");
+        CreateFlags(FlagKind.Text, "", "discovery", "discovery-srv", "discovery-token", "discovery-endpoints");
 
     private static IEnumerable<FlagDefinition> MemberFlags() =>
     [
@@ -119,9 +119,9 @@ internal static class FlagTable
         new("activate-formats", FlagKind.Switch, "true", "use a new data format as soon as all members support it; false keeps a rollback possible"),
         new("backup-encryption-key-file", FlagKind.Text, "", "a file with the key that encrypts backups, and decrypts them for a restore"),
         new("previous-backup-encryption-key-file", FlagKind.Text, "", "a file with the old key, while you rotate it"),
-        .. OptionsFlagBinder<BackupOptions>.All,
-        .. OptionsFlagBinder<RestoreOptions>.All,
-        .. OptionsFlagBinder<KeyValueStoreOptions>.All,
+        .. OptionsFlagBinder<BackupOptions>.FlagDefinitions,
+        .. OptionsFlagBinder<RestoreOptions>.FlagDefinitions,
+        .. OptionsFlagBinder<KeyValueStoreOptions>.FlagDefinitions,
     ];
 
     private static IEnumerable<FlagDefinition> IgnoredStorageFlags()
@@ -132,19 +132,20 @@ internal static class FlagTable
         const string HashCheckReason = "members always compare their states";
         return
         [
-            .. Flags(FlagKind.Number, LogReason, "snapshot-count", "max-snapshots", "max-wals", "wal-file-size"),
-            .. WithExperimentalAlias([.. Flags(FlagKind.Number, LogReason, "snapshot-catchup-entries")]),
-            .. Flags(FlagKind.Number, DatabaseReason, "backend-batch-limit"),
-            .. Flags(FlagKind.Duration, DatabaseReason, "backend-batch-interval"),
-            .. Flags(FlagKind.Text, DatabaseReason, "backend-bbolt-freelist-type"),
-            .. Flags(FlagKind.Switch, DatabaseReason, "experimental-txn-mode-write-with-shared-buffer"),
-            .. WithExperimentalAlias([.. Flags(FlagKind.Switch, DatabaseReason, "memory-mlock")]),
-            .. WithExperimentalAlias([.. Flags(FlagKind.Number, SpaceReason, "compaction-batch-limit", "bootstrap-defrag-threshold-megabytes")]),
-            .. WithExperimentalAlias([.. Flags(FlagKind.Duration, SpaceReason, "compaction-sleep-interval")]),
-            .. Flags(FlagKind.Switch, SpaceReason, "experimental-stop-grpc-service-on-defrag"),
-            .. Flags(FlagKind.Switch, HashCheckReason, "experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled"),
-            .. WithExperimentalAlias([.. Flags(FlagKind.Duration, HashCheckReason, "corrupt-check-time", "compact-hash-check-time")]),
-            .. Flags(FlagKind.Switch, "nothing is acknowledged before it is durable", "unsafe-no-fsync"),
+            .. CreateFlags(FlagKind.Number, LogReason, "snapshot-count", "max-snapshots", "max-wals", "wal-file-size"),
+            .. WithExperimentalAlias([.. CreateFlags(FlagKind.Number, LogReason, "snapshot-catchup-entries")]),
+            .. CreateFlags(FlagKind.Number, DatabaseReason, "backend-batch-limit"),
+            .. CreateFlags(FlagKind.Duration, DatabaseReason, "backend-batch-interval"),
+            .. CreateFlags(FlagKind.Text, DatabaseReason, "backend-bbolt-freelist-type"),
+            .. CreateFlags(FlagKind.Switch, DatabaseReason, "experimental-txn-mode-write-with-shared-buffer"),
+            .. WithExperimentalAlias([.. CreateFlags(FlagKind.Switch, DatabaseReason, "memory-mlock")]),
+            .. WithExperimentalAlias(
+                [.. CreateFlags(FlagKind.Number, SpaceReason, "compaction-batch-limit", "bootstrap-defrag-threshold-megabytes")]),
+            .. WithExperimentalAlias([.. CreateFlags(FlagKind.Duration, SpaceReason, "compaction-sleep-interval")]),
+            .. CreateFlags(FlagKind.Switch, SpaceReason, "experimental-stop-grpc-service-on-defrag"),
+            .. CreateFlags(FlagKind.Switch, HashCheckReason, "experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled"),
+            .. WithExperimentalAlias([.. CreateFlags(FlagKind.Duration, HashCheckReason, "corrupt-check-time", "compact-hash-check-time")]),
+            .. CreateFlags(FlagKind.Switch, "nothing is acknowledged before it is durable", "unsafe-no-fsync"),
         ];
     }
 
@@ -154,28 +155,28 @@ internal static class FlagTable
         const string NoDiscoveryReason = "discovery is not supported";
         return
         [
-            .. Flags(FlagKind.Switch, "it is always on", "pre-vote", "socket-reuse-address", "experimental-enable-lease-checkpoint",
+            .. CreateFlags(FlagKind.Switch, "it is always on", "pre-vote", "socket-reuse-address", "experimental-enable-lease-checkpoint",
                 "experimental-enable-lease-checkpoint-persist"),
-            .. Flags(
+            .. CreateFlags(
                 FlagKind.Switch, "a single member becomes the leader immediately, and others wait for a leader", "initial-election-tick-advance"),
-            .. Flags(FlagKind.Duration, "clients may ping as often as they like", "grpc-keepalive-min-time"),
-            .. Flags(FlagKind.Duration, "connections between members detect failures automatically", "raft-read-timeout", "raft-write-timeout"),
-            .. WithExperimentalAlias([.. Flags(FlagKind.Duration, "there are no downgrades", "downgrade-check-time")]),
-            .. Flags(FlagKind.Switch, "it configures the Go runtime", "enable-pprof"),
-            .. Flags(FlagKind.Text, "there is one logger", "logger"),
-            .. Flags(FlagKind.Text, "feature gates apply only to etcd", "feature-gates"),
-            .. Flags(FlagKind.Text, "the JSON gateway opens no connection", "client-cert-file", "client-key-file"),
-            .. Flags(FlagKind.Switch, NoV2Reason, "enable-v2"),
-            .. Flags(FlagKind.Text, NoV2Reason, "v2-deprecation", "experimental-enable-v2v3"),
-            .. Flags(FlagKind.Number, NoV2Reason, "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout",
+            .. CreateFlags(FlagKind.Duration, "clients may ping as often as they like", "grpc-keepalive-min-time"),
+            .. CreateFlags(FlagKind.Duration, "connections between members detect failures automatically", "raft-read-timeout", "raft-write-timeout"),
+            .. WithExperimentalAlias([.. CreateFlags(FlagKind.Duration, "there are no downgrades", "downgrade-check-time")]),
+            .. CreateFlags(FlagKind.Switch, "it configures the Go runtime", "enable-pprof"),
+            .. CreateFlags(FlagKind.Text, "there is one logger", "logger"),
+            .. CreateFlags(FlagKind.Text, "feature gates apply only to etcd", "feature-gates"),
+            .. CreateFlags(FlagKind.Text, "the JSON gateway opens no connection", "client-cert-file", "client-key-file"),
+            .. CreateFlags(FlagKind.Switch, NoV2Reason, "enable-v2"),
+            .. CreateFlags(FlagKind.Text, NoV2Reason, "v2-deprecation", "experimental-enable-v2v3"),
+            .. CreateFlags(FlagKind.Number, NoV2Reason, "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout",
                 "proxy-read-timeout"),
-            .. Flags(
+            .. CreateFlags(
                 FlagKind.Text, NoDiscoveryReason, "discovery-fallback", "discovery-proxy", "discovery-srv-name", "discovery-cert", "discovery-key",
                 "discovery-cacert", "discovery-user", "discovery-password"),
-            .. Flags(FlagKind.Duration, NoDiscoveryReason, "discovery-dial-timeout", "discovery-request-timeout", "discovery-keepalive-time",
+            .. CreateFlags(FlagKind.Duration, NoDiscoveryReason, "discovery-dial-timeout", "discovery-request-timeout", "discovery-keepalive-time",
                 "discovery-keepalive-timeout"),
-            .. Flags(FlagKind.Switch, NoDiscoveryReason, "discovery-insecure-transport", "discovery-insecure-skip-tls-verify"),
-            .. Flags(FlagKind.Ignored, "etcd ignores it too", "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config",
+            .. CreateFlags(FlagKind.Switch, NoDiscoveryReason, "discovery-insecure-transport", "discovery-insecure-skip-tls-verify"),
+            .. CreateFlags(FlagKind.Ignored, "etcd ignores it too", "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config",
                 "force", "max-result-buffer", "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval",
                 "snapshot", "v", "vv"),
         ];
@@ -184,6 +185,6 @@ internal static class FlagTable
     private static IEnumerable<FlagDefinition> WithExperimentalAlias(params FlagDefinition[] flags) =>
         flags.Select(flag => flag with { WasExperimental = true });
 
-    private static IEnumerable<FlagDefinition> Flags(FlagKind kind, string help, params string[] names) =>
+    private static IEnumerable<FlagDefinition> CreateFlags(FlagKind kind, string help, params string[] names) =>
         names.Select(name => new FlagDefinition(name, kind, "", help));
 }

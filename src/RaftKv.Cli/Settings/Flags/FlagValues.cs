@@ -9,10 +9,10 @@ internal sealed class FlagValues
     public string? ConfigFilePath { get; init; }
 
     /// <summary>The variables and file keys that were ignored, each with the reason.</summary>
-    public List<(string Name, string Reason)> Ignored { get; } = [];
+    public List<(string Name, string Reason)> IgnoredSettings { get; } = [];
 
     /// <summary>The file's keys whose value is YAML's null, each with the spelling that was used.</summary>
-    public Dictionary<string, string> NullSpellings { get; } = [];
+    public Dictionary<string, string> YamlNullLiteralsByFlag { get; } = [];
 
     /// <exception cref="SettingsException">The text is not a valid time.</exception>
     public static DateTimeOffset? ParseTime(string flag, string? text) =>
@@ -20,9 +20,10 @@ internal sealed class FlagValues
         : TimestampParser.Parse(text)
             ?? throw new SettingsException($"{flag} is \"{SecretRedactor.Redact(text)}\", but must be {TimestampParser.ExpectedFormat}");
 
-    public bool IsSet(string name) => _values.ContainsKey(FlagTable.All[name].Name);
+    public bool IsSet(string name) => _values.ContainsKey(FlagTable.FlagsByName[name].Name);
 
-    public string GetText(string name) => _values.TryGetValue(FlagTable.All[name].Name, out string? value) ? value : FlagTable.All[name].Default;
+    public string GetText(string name) =>
+        _values.TryGetValue(FlagTable.FlagsByName[name].Name, out string? value) ? value : FlagTable.FlagsByName[name].Default;
 
     public bool GetBool(string name) => GoFlagParser.ParseBool(GetText(name)) ?? false;
 
@@ -30,7 +31,7 @@ internal sealed class FlagValues
 
     public TimeSpan GetDuration(string name) => GoFlagParser.ParseDuration(GetText(name)) ?? TimeSpan.Zero;
 
-    public string? GetTextOrNull(string name) => GetText(name) is { Length: > 0 } path ? path : null;
+    public string? GetTextOrNull(string name) => GetText(name) is { Length: > 0 } text ? text : null;
 
     public string[] GetList(string name) => GetText(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 

@@ -28,8 +28,8 @@ internal static class GoFlagParser
             return number;
         bool isHex = digits.StartsWith("0x", StringComparison.OrdinalIgnoreCase);
         NumberStyles style = isHex ? NumberStyles.AllowHexSpecifier : NumberStyles.None;
-        return ulong.TryParse(digits.AsSpan(isHex ? 2 : 0), style, CultureInfo.InvariantCulture, out ulong unsigned)
-            ? (long)Math.Min(unsigned, long.MaxValue)
+        return ulong.TryParse(digits.AsSpan(isHex ? 2 : 0), style, CultureInfo.InvariantCulture, out ulong unsignedValue)
+            ? (long)Math.Min(unsignedValue, long.MaxValue)
             : null;
     }
 
@@ -38,15 +38,15 @@ internal static class GoFlagParser
     {
         if (text == "0")
             return TimeSpan.Zero;
-        string rest = text.TrimStart('-', '+');
+        string unsignedText = text.TrimStart('-', '+');
         double seconds = 0;
         int position = 0;
-        for (Match part = DurationPartPattern.Match(rest); part.Success; part = DurationPartPattern.Match(rest, position))
+        for (Match part = DurationPartPattern.Match(unsignedText); part.Success; part = DurationPartPattern.Match(unsignedText, position))
         {
             seconds += double.Parse(part.Groups[1].Value, CultureInfo.InvariantCulture) * SecondsPerUnit[part.Groups[2].Value];
             position += part.Length;
         }
-        if (position == 0 || position < rest.Length || seconds > TimeSpan.MaxValue.TotalSeconds / 2)
+        if (position == 0 || position < unsignedText.Length || seconds > TimeSpan.MaxValue.TotalSeconds / 2)
             return null;
         return TimeSpan.FromSeconds(text[0] == '-' ? -seconds : seconds);
     }

@@ -17,16 +17,16 @@ internal static class MisspelledSettingDetector
     /// <exception cref="SettingsException">An ignored key or variable closely resembles such a setting, and that setting is not set.</exception>
     public static void ThrowIfMisspelled(FlagValues values)
     {
-        IEnumerable<string> flags = FlagTable.SecurityFlags().Select(flag => flag.Name).Concat(FlagTable.All.Keys.Where(IsBackupFlag));
+        IEnumerable<string> flags = FlagTable.SecurityFlags().Select(flag => flag.Name).Concat(FlagTable.FlagsByName.Keys.Where(IsBackupFlag));
         string[] names = [.. flags.Where(name => !values.IsSet(name)), ClientSection, PeerSection];
-        foreach ((string skipped, string reason) in values.Ignored)
+        foreach ((string ignoredName, string reason) in values.IgnoredSettings)
         {
-            string normalized = NormalizeSettingName(skipped);
-            if (Array.Find(names, name => IsSimilar(normalized, Normalize(name))) is { } intended)
+            string normalizedName = NormalizeSettingName(ignoredName);
+            if (Array.Find(names, name => IsSimilar(normalizedName, Normalize(name))) is { } intendedName)
             {
-                throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a "
-                    + $"{(IsBackupFlag(intended) ? "backup" : "security")} setting; "
-                    + $"write {(IsVariable(skipped) ? FlagDefinition.ToVariableName(intended) : intended)}, or remove it");
+                throw new SettingsException($"{ignoredName} would be ignored ({reason}), but looks like a "
+                    + $"{(IsBackupFlag(intendedName) ? "backup" : "security")} setting; "
+                    + $"write {(IsVariable(ignoredName) ? FlagDefinition.ToVariableName(intendedName) : intendedName)}, or remove it");
             }
         }
     }
@@ -37,16 +37,18 @@ internal static class MisspelledSettingDetector
     {
         IEnumerable<string> variables = environment.Keys.OfType<string>()
             .Where(name => IsVariable(name) && !string.IsNullOrWhiteSpace(environment[name] as string)).Order();
-        string[] skipped = [.. variables, .. values.Ignored.Select(static setting => setting.Name)];
+        string[] ignoredNames = [.. variables, .. values.IgnoredSettings.Select(static setting => setting.Name)];
         foreach (string flag in ((string[])[BackupKeyFileOptions.CurrentKeyFlag, BackupKeyFileOptions.PreviousKeyFlag]).Where(
             flag => values.GetTextOrNull(flag) is null))
         {
-            string expected = Normalize(flag);
+            string expectedName = Normalize(flag);
             if (Array.Find(
-                skipped, name => NormalizeSettingName(name) is var actual && (IsSimilar(actual, expected) || IsSimilar($"{actual}FILE", expected)))
-                is { } found)
+                ignoredNames, name => NormalizeSettingName(name) is var actualName
+                    && (IsSimilar(actualName, expectedName) || IsSimilar($"{actualName}FILE", expectedName)))
+                is { } misspelledName)
             {
-                throw new SettingsException($"{found} would be ignored, because the server reads backup encryption keys only from files that its "
+                throw new SettingsException(
+                    $"{misspelledName} would be ignored, because the server reads backup encryption keys only from files that its "
                     + "settings name; put the key in a file and give its path as "
                     + (values.ConfigFilePath is { } path ? $"{flag} in {path}" : $"--{flag} or {FlagDefinition.ToVariableName(flag)}"));
             }
@@ -63,10 +65,10 @@ internal static class MisspelledSettingDetector
     private static string Normalize(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
 
     // Whether the names differ by at most one added, missing or wrong letter, or by two swapped letters.
-    private static bool IsSimilar(string actual, string name)
+    private static bool IsSimilar(string actualName, string name)
     {
-        int start = actual.AsSpan().CommonPrefixLength(name);
-        (string left, string right) = (actual[start..], name[start..]);
+        int commonPrefixLength = actualName.AsSpan().CommonPrefixLength(name);
+        (string left, string right) = (actualName[commonPrefixLength..], name[commonPrefixLength..]);
         while (left.Length > 0 && right.Length > 0 && left[^1] == right[^1])
             (left, right) = (left[..^1], right[..^1]);
         return name.Length >= NameLengthMin

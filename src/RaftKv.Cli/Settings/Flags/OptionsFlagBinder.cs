@@ -2,26 +2,29 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>The flags that an options class declares with <see cref="SettingAttribute.Flag"/>. Type and default are those of the option.</summary>
+/// <summary>
+/// The flags that an options class declares with <see cref="SettingAttribute.CommandLineFlag"/>. Type and default are those of the option.
+/// </summary>
 internal static class OptionsFlagBinder<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>
     where T : class, new()
 {
-    private static IEnumerable<SettingDescriptor> Rows => SettingTable<T>.Rows.Where(static row => row.Attribute.Flag is not null);
+    private static IEnumerable<SettingDescriptor> Descriptors =>
+        SettingTable<T>.Descriptors.Where(static descriptor => descriptor.Attribute.CommandLineFlag is not null);
 
-    public static IEnumerable<FlagDefinition> All => Rows.Select(static row =>
+    public static IEnumerable<FlagDefinition> FlagDefinitions => Descriptors.Select(static descriptor =>
     {
-        (FlagKind kind, string defaultValue) = Describe(row.Property.GetValue(new T()));
-        return new FlagDefinition(row.Attribute.Flag!, kind, defaultValue, row.Attribute.Help);
+        (FlagKind kind, string defaultValue) = Describe(descriptor.Property.GetValue(new T()));
+        return new FlagDefinition(descriptor.Attribute.CommandLineFlag!, kind, defaultValue, descriptor.Attribute.HelpText);
     });
 
     /// <summary>Sets the options from their flags.</summary>
     /// <exception cref="SettingsException">A time is invalid.</exception>
     public static T Apply(T options, FlagValues values)
     {
-        foreach (SettingDescriptor row in Rows)
+        foreach (SettingDescriptor descriptor in Descriptors)
         {
-            string flag = row.Attribute.Flag!;
-            row.Property.SetValue(options, row.Type.Name switch
+            string flag = descriptor.Attribute.CommandLineFlag!;
+            descriptor.Property.SetValue(options, descriptor.Type.Name switch
             {
                 nameof(Boolean) => values.GetBool(flag),
                 nameof(Int32) => (int)Math.Clamp(values.GetNumber(flag), 0, int.MaxValue),
@@ -38,8 +41,8 @@ internal static class OptionsFlagBinder<[DynamicallyAccessedMembers(DynamicallyA
     {
         bool isOn => (FlagKind.Switch, isOn ? "true" : "false"),
         int or long => (FlagKind.Number, $"{defaultValue}"),
-        TimeSpan { Minutes: 0, Seconds: 0, TotalHours: >= 1 } time => (FlagKind.Duration, $"{(long)time.TotalHours}h"),
-        TimeSpan time => (FlagKind.Duration, FormattableString.Invariant($"{time.TotalSeconds}s")),
+        TimeSpan { Minutes: 0, Seconds: 0, TotalHours: >= 1 } duration => (FlagKind.Duration, $"{(long)duration.TotalHours}h"),
+        TimeSpan duration => (FlagKind.Duration, FormattableString.Invariant($"{duration.TotalSeconds}s")),
         _ => (FlagKind.Text, $"{defaultValue}"),
     };
 }

@@ -26,12 +26,12 @@ internal static class SettingsReader
         FlagValues fileValues = ConfigFileReader.Read(file);
         RecordMisprefixedVariables(environment, fileValues);
         MisspelledSettingDetector.ThrowIfMisspelled(fileValues);
-        foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
+        foreach (string name in FlagTable.FlagsByName.Keys.Where(name => name != "config-file"))
         {
-            if (name == FlagTable.All[name].Name && values.IsSet(name))
-                fileValues.Ignored.Add(($"--{name}", "only the configuration file is used"));
+            if (name == FlagTable.FlagsByName[name].Name && values.IsSet(name))
+                fileValues.IgnoredSettings.Add(($"--{name}", "only the configuration file is used"));
             if (ReadVariable(environment, FlagDefinition.ToVariableName(name)).Length > 0)
-                fileValues.Ignored.Add((FlagDefinition.ToVariableName(name), "only the configuration file is used"));
+                fileValues.IgnoredSettings.Add((FlagDefinition.ToVariableName(name), "only the configuration file is used"));
         }
         MisspelledSettingDetector.ThrowIfBackupKeyIgnored(fileValues, environment);
         return fileValues;
@@ -48,7 +48,7 @@ internal static class SettingsReader
             if (text.Length == 0)
                 return args[(index + 1)..];
             string[] parts = text.Split('=', 2);
-            if (!FlagTable.All.TryGetValue(parts[0], out FlagDefinition? flag))
+            if (!FlagTable.FlagsByName.TryGetValue(parts[0], out FlagDefinition? flag))
                 throw new UsageException($"flag provided but not defined: -{parts[0]}");
             string? value = parts.Length > 1 ? parts[1] : flag.Kind is FlagKind.Switch or FlagKind.Ignored ? "true" : null;
             // Never take a known flag as the value. That would silently swallow the next flag after an empty shell variable.
@@ -67,12 +67,13 @@ internal static class SettingsReader
     }
 
     private static bool IsFlag(string arg) =>
-        arg.StartsWith("--", StringComparison.Ordinal) && FlagTable.All.ContainsKey(arg[2..].Split('=')[0]);
+        arg.StartsWith("--", StringComparison.Ordinal) && FlagTable.FlagsByName.ContainsKey(arg[2..].Split('=')[0]);
 
     private static void ReadEnvironment(IDictionary environment, FlagValues values)
     {
-        Dictionary<string, FlagDefinition> flags = FlagTable.All.ToDictionary(pair => FlagDefinition.ToVariableName(pair.Key), pair => pair.Value);
-        HashSet<FlagDefinition> onCommandLine = [.. flags.Values.Where(flag => values.IsSet(flag.Name))];
+        Dictionary<string, FlagDefinition> flags = FlagTable.FlagsByName.ToDictionary(
+            pair => FlagDefinition.ToVariableName(pair.Key), pair => pair.Value);
+        HashSet<FlagDefinition> commandLineFlags = [.. flags.Values.Where(flag => values.IsSet(flag.Name))];
         foreach (string name in environment.Keys.OfType<string>().Where(name => name.StartsWith("ETCD_", StringComparison.Ordinal)).Order())
         {
             string value = ReadVariable(environment, name);
@@ -80,9 +81,9 @@ internal static class SettingsReader
                 continue;
             if (!flags.TryGetValue(name, out FlagDefinition? flag))
             {
-                values.Ignored.Add((name, "unrecognized environment variable"));
+                values.IgnoredSettings.Add((name, "unrecognized environment variable"));
             }
-            else if (onCommandLine.Contains(flag))
+            else if (commandLineFlags.Contains(flag))
             {
                 throw new SettingsException(
                     $"conflicting environment variable \"{name}\" is shadowed by corresponding command-line flag "
@@ -99,13 +100,13 @@ internal static class SettingsReader
     // here.
     private static void RecordMisprefixedVariables(IDictionary environment, FlagValues values)
     {
-        HashSet<string> variables = [.. FlagTable.All.Keys.Select(FlagDefinition.ToVariableName)];
+        HashSet<string> variables = [.. FlagTable.FlagsByName.Keys.Select(FlagDefinition.ToVariableName)];
         foreach (string name in environment.Keys.OfType<string>().Where(name => ReadVariable(environment, name).Length > 0).Order())
         {
             if (name.ToUpperInvariant().Split('_', StringSplitOptions.RemoveEmptyEntries) is ["RAFTKV", .. var words]
                 && variables.Contains(FlagDefinition.ToVariableName(string.Join('-', words))))
             {
-                values.Ignored.Add((name, "the server's variables begin with ETCD_"));
+                values.IgnoredSettings.Add((name, "the server's variables begin with ETCD_"));
             }
         }
     }

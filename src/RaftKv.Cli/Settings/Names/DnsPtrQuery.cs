@@ -47,19 +47,19 @@ internal static class DnsPtrQuery
         return [.. RandomNumberGenerator.GetBytes(2), 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, .. name, 0, PtrRecordType, 0, 1];
     }
 
-    private static byte[] QueryOverUdp(IPEndPoint server, byte[] query, int milliseconds)
+    private static byte[] QueryOverUdp(IPEndPoint server, byte[] query, int timeoutMilliseconds)
     {
-        using Socket socket = new(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = milliseconds };
+        using Socket socket = new(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = timeoutMilliseconds };
         socket.Connect(server);
         socket.Send(query);
         byte[] response = new byte[4096];
         return response[..socket.Receive(response)];
     }
 
-    private static byte[] QueryOverTcp(IPEndPoint server, byte[] query, int milliseconds)
+    private static byte[] QueryOverTcp(IPEndPoint server, byte[] query, int timeoutMilliseconds)
     {
-        using Socket socket = new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = milliseconds };
-        using (CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(milliseconds), TimeProvider.System))
+        using Socket socket = new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = timeoutMilliseconds };
+        using (CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(timeoutMilliseconds), TimeProvider.System))
             socket.ConnectAsync(server, timeout.Token).AsTask().GetAwaiter().GetResult();
         using NetworkStream stream = new(socket);
         stream.Write([0, (byte)query.Length, .. query]);
@@ -87,15 +87,15 @@ internal static class DnsPtrQuery
     private static (string Name, int End) ReadName(byte[] response, int offset)
     {
         List<string> labels = [];
-        int? end = null;
+        int? endOffset = null;
         for (int step = 0; step < LabelsMax; step++)
         {
             byte length = response.AsSpan(offset, 1)[0];
             if (length == 0)
-                return (string.Join('.', labels), end ?? offset + 1);
+                return (string.Join('.', labels), endOffset ?? offset + 1);
             if (length >= CompressionPointerMask)
             {
-                end ??= offset + 2;
+                endOffset ??= offset + 2;
                 offset = ReadUInt16(response, offset) & 0x3FFF;
                 continue;
             }

@@ -26,8 +26,8 @@ internal static class ReverseDns
         // As in Go's resolver, an entry in the hosts file overrides DNS.
         if (hostsFileNames.Length > 0)
             yield break;
-        if (FromPlatform(address) is { } first)
-            yield return first.TrimEnd('.');
+        if (QuerySystemResolver(address) is { } platformName)
+            yield return platformName.TrimEnd('.');
         IEnumerable<IPAddress> servers = ReadEntries(ResolvConfPath).Where(entry => entry[0] == "nameserver").Select(entry => Parse(entry[1]))
             .OfType<IPAddress>().Take(ServersMax);
         IEnumerable<IReadOnlyList<string>> responses = servers.Select(server => DnsPtrQuery.Resolve(new(server, DnsPort), address, Timeout));
@@ -36,7 +36,7 @@ internal static class ReverseDns
     }
 
     // The platform also knows sources other than DNS. It fails for a name that does not resolve back to an address.
-    private static string? FromPlatform(IPAddress address)
+    private static string? QuerySystemResolver(IPAddress address)
     {
         try
         {

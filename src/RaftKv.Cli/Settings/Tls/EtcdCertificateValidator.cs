@@ -45,11 +45,11 @@ internal sealed class EtcdCertificateValidator
         }
     }
 
-    /// <inheritdoc cref="TlsPolicy.FindRevoked"/>
+    /// <inheritdoc cref="TlsPolicy.FindRevokedSerials"/>
     /// <exception cref="IOException">The revocation list cannot be read.</exception>
-    public string[] FindRevoked(IEnumerable<string> serials) =>
+    public string[] FindRevokedSerials(IEnumerable<string> serials) =>
         // RemoveEntry is .NET's only way to test for an entry.
-        ReadRevocations() is { } list ? [.. serials.Where(serial => list.RemoveEntry(Convert.FromHexString(serial)))] : [];
+        ReadRevocations() is { } revocationList ? [.. serials.Where(serial => revocationList.RemoveEntry(Convert.FromHexString(serial)))] : [];
 
     private CertificateRevocationListBuilder? ReadRevocations()
     {
@@ -57,10 +57,10 @@ internal sealed class EtcdCertificateValidator
             return null;
         try
         {
-            byte[] list = File.ReadAllBytes(SecretFileValidator.RequireExists("The certificate revocation list", _revocationsFile));
-            return list.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var offset
-                ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(list.AsSpan(offset)), out _)
-                : CertificateRevocationListBuilder.Load(list, out _);
+            byte[] revocationList = File.ReadAllBytes(SecretFileValidator.RequireExists("The certificate revocation list", _revocationsFile));
+            return revocationList.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var offset
+                ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(revocationList.AsSpan(offset)), out _)
+                : CertificateRevocationListBuilder.Load(revocationList, out _);
         }
         catch (Exception e) when (e is CryptographicException or UnauthorizedAccessException)
         {
@@ -70,7 +70,7 @@ internal sealed class EtcdCertificateValidator
 
     // The root is skipped, because a CA's list covers only the certificates that it issued.
     private string? CheckRevocation(TlsPeer peer) =>
-        FindRevoked(
+        FindRevokedSerials(
             peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(certificate => certificate.SerialNumber)) is [var serial, ..]
             ? $"certificate serial {serial} revoked"
             : null;
@@ -96,15 +96,15 @@ internal sealed class EtcdCertificateValidator
             return null;
         }
         string[] hosts = [.. names.EnumerateDnsNames()];
-        string[] all = [.. hosts, .. names.EnumerateIPAddresses().Select(address => address.ToString())];
-        bool matches = all.Length == 0 || peer.Address switch
+        string[] hostsAndAddresses = [.. hosts, .. names.EnumerateIPAddresses().Select(address => address.ToString())];
+        bool matches = hostsAndAddresses.Length == 0 || peer.Address switch
         {
             DnsEndPoint dnsEndPoint => MatchesHost(certificate, dnsEndPoint.Host),
             IPEndPoint { Address: var address } => MatchesAddress(certificate, hosts, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address),
             _ => false,
         };
         string peerHost = (peer.Address as DnsEndPoint)?.Host ?? $"{(peer.Address as IPEndPoint)?.Address}";
-        return matches ? null : $"its certificate is for {string.Join(", ", all)}, not for {peerHost}";
+        return matches ? null : $"its certificate is for {string.Join(", ", hostsAndAddresses)}, not for {peerHost}";
     }
 
     // The reverse lookup comes last. It is the only way to match a wildcard name.

@@ -8,13 +8,13 @@ namespace RaftKv.Cli.Settings;
 /// <summary>The certificates of <c>--auto-tls</c>, in the files where etcd keeps them.</summary>
 internal static class SelfSignedCertificate
 {
-    private const int YearsMax = 1000;
+    private const int ValidityYearsMax = 1000;
 
     /// <returns>The paths of both files.</returns>
     public static (string Certificate, string Key) GetOrCreate(string folder, string[] urls, long years)
     {
-        if (years is < 1 or > YearsMax)
-            throw new SettingsException($"--self-signed-cert-validity is {years}, but must be 1 to {YearsMax} years");
+        if (years is < 1 or > ValidityYearsMax)
+            throw new SettingsException($"--self-signed-cert-validity is {years}, but must be 1 to {ValidityYearsMax} years");
         (string Certificate, string Key) files = (Path.Combine(folder, "cert.pem"), Path.Combine(folder, "key.pem"));
         if (File.Exists(files.Certificate) && File.Exists(files.Key))
             return files;

@@ -31,7 +31,13 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
     }
 
     public TlsPolicy CreatePolicy(EtcdCertificateValidator validator) =>
-        new() { Protocols = Protocols, CipherSuites = Suites, Refuses = validator.GetRejectionReason, FindRevoked = validator.FindRevoked };
+        new()
+        {
+            Protocols = Protocols,
+            CipherSuites = Suites,
+            Refuses = validator.GetRejectionReason,
+            FindRevokedSerials = validator.FindRevokedSerials,
+        };
 
     private static SslProtocols? ParseVersion(string text) => text switch
     {

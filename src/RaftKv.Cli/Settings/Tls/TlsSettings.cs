@@ -11,10 +11,10 @@ internal sealed class TlsSettings
     private const string ClientFlagPrefix = "";
     private const string PeerFlagPrefix = "peer-";
 
-    private static readonly string[] ClientRestrictions =
+    private static readonly string[] ClientRestrictionFlags =
         ["client-cert-auth", "client-crl-file", "client-cert-allowed-hostname", "client-cert-allowed-cn"];
 
-    private static readonly string[] PeerRestrictions =
+    private static readonly string[] PeerRestrictionFlags =
         ["peer-client-cert-auth", "peer-crl-file", "peer-cert-allowed-hostname", "peer-cert-allowed-cn"];
 
     private readonly FlagValues _values;
@@ -25,8 +25,8 @@ internal sealed class TlsSettings
     public TlsSettings(FlagValues values, string dataDirectory)
     {
         (_values, _dataDirectory, _algorithms) = (values, dataDirectory, TlsAlgorithms.Read(values));
-        Check(ClientFlagPrefix, ClientRestrictions);
-        Check(PeerFlagPrefix, PeerRestrictions);
+        ValidateFlags(ClientFlagPrefix, ClientRestrictionFlags);
+        ValidateFlags(PeerFlagPrefix, PeerRestrictionFlags);
         if (CertificateFiles(PeerFlagPrefix) is not null && values.GetTextOrNull("peer-trusted-ca-file") is null)
             throw new SettingsException("--peer-trusted-ca-file is missing: members need it to verify each other's certificates");
         if (values.GetTextOrNull("peer-client-cert-file") is null != values.GetTextOrNull("peer-client-key-file") is null)
@@ -35,15 +35,15 @@ internal sealed class TlsSettings
 
     /// <summary>Restrictions that do not apply to a listener, because its URL has no TLS.</summary>
     public IEnumerable<(string Name, string Reason)> UnenforcedRestrictions =>
-        [.. FindUnenforcedRestrictions("listen-client-urls", [.. ClientRestrictions, "trusted-ca-file"]),
-            .. FindUnenforcedRestrictions("listen-peer-urls", PeerRestrictions)];
+        [.. FindUnenforcedRestrictions("listen-client-urls", [.. ClientRestrictionFlags, "trusted-ca-file"]),
+            .. FindUnenforcedRestrictions("listen-peer-urls", PeerRestrictionFlags)];
 
     /// <summary>The certificates for clients; null when they are served without TLS.</summary>
     public EtcdTls? ForClients()
     {
         if (SecureUrls(ClientFlagPrefix).Length == 0)
             return null;
-        (string certificate, string key) = CertificateFiles(ClientFlagPrefix) ?? SelfSigned(ClientFlagPrefix, "client");
+        (string certificate, string key) = CertificateFiles(ClientFlagPrefix) ?? GetOrCreateSelfSignedFiles(ClientFlagPrefix, "client");
         EtcdCertificateValidator validator = new(_values.GetTextOrNull("client-crl-file"))
         {
             AllowedHosts = _values.GetList("client-cert-allowed-hostname"),
@@ -63,7 +63,7 @@ internal sealed class TlsSettings
     /// The certificates for peer connections, or null if there are none. A member that listens without TLS still uses them to dial members with TLS.
     /// </summary>
     /// <exception cref="RaftKvException">The files cannot be used.</exception>
-    public ICertificateSource? ForPeers(PeerUrlResolver urls, ILogger logger)
+    public ICertificateSource? ForPeers(PeerUrlResolver urlResolver, ILogger logger)
     {
         // Check that the files exist, because configuration templates often name them even when TLS is off.
         bool canDial = CertificateFiles(PeerFlagPrefix) is var (certificate, key)
@@ -71,29 +71,30 @@ internal sealed class TlsSettings
             : _values.GetBool("peer-auto-tls");
         if (SecureUrls(PeerFlagPrefix).Length == 0 && !canDial)
             return null;
-        string? roots = TrustedCaFile(PeerFlagPrefix);
-        PemCertificateSource Source((string Certificate, string Key) pair) =>
-            new(pair.Certificate, pair.Key, roots ?? pair.Certificate, null, logger) { AcceptsUnnamed = true };
+        string? trustedCaFile = TrustedCaFile(PeerFlagPrefix);
+        PemCertificateSource CreateSource((string Certificate, string Key) pair) =>
+            new(pair.Certificate, pair.Key, trustedCaFile ?? pair.Certificate, null, logger) { AcceptsUnnamed = true };
 
         EtcdCertificateValidator validator = new(_values.GetTextOrNull("peer-crl-file"))
         {
             AllowedHosts = _values.GetList("peer-cert-allowed-hostname"),
             AllowedCommonNames = _values.GetList("peer-cert-allowed-cn"),
-            VerifiesServerHost = roots is not null,
-            VerifiesClientHost = roots is not null
+            VerifiesServerHost = trustedCaFile is not null,
+            VerifiesClientHost = trustedCaFile is not null
                 && !_values.GetBool("experimental-peer-skip-client-san-verification") && !_values.GetBool("peer-skip-client-san-verification"),
         };
-        PemCertificateSource listening = Source(CertificateFiles(PeerFlagPrefix) ?? SelfSigned(PeerFlagPrefix, "peer"));
-        PemCertificateSource dialing = CertificateFiles("peer-client-") is { } files ? Source(files) : listening;
-        return new PeerCertificateSource(listening, dialing, _algorithms.CreatePolicy(validator), TrustsAnybody: roots is null, urls);
+        PemCertificateSource listeningSource = CreateSource(CertificateFiles(PeerFlagPrefix) ?? GetOrCreateSelfSignedFiles(PeerFlagPrefix, "peer"));
+        PemCertificateSource dialingSource = CertificateFiles("peer-client-") is { } files ? CreateSource(files) : listeningSource;
+        return new PeerCertificateSource(
+            listeningSource, dialingSource, _algorithms.CreatePolicy(validator), TrustsAnybody: trustedCaFile is null, urlResolver);
     }
 
-    private void Check(string flagPrefix, params string[] flagsNeedingCa)
+    private void ValidateFlags(string flagPrefix, params string[] flagsNeedingCa)
     {
-        if (SecureUrls(flagPrefix) is not [var first, ..])
+        if (SecureUrls(flagPrefix) is not [var firstUrl, ..])
             return;
         if (CertificateFiles(flagPrefix) is null && !_values.GetBool($"{flagPrefix}auto-tls"))
-            throw new SettingsException($"cannot listen on TLS for {new Uri(first).Authority}: KeyFile and CertFile are not presented");
+            throw new SettingsException($"cannot listen on TLS for {new Uri(firstUrl).Authority}: KeyFile and CertFile are not presented");
         // Fail if there is no CA. Otherwise the server would admit every client although it was configured to verify them.
         if (TrustedCaFile(flagPrefix) is null && flagsNeedingCa.FirstOrDefault(IsEnabled) is { } flag)
             throw new SettingsException($"--{flag} needs --{flagPrefix}trusted-ca-file, with the CA certificates to verify against");
@@ -104,7 +105,8 @@ internal sealed class TlsSettings
         from flag in restrictions.Where(IsEnabled)
         select ($"--{flag}", $"{url} has no TLS, so no certificate is checked there");
 
-    private bool IsEnabled(string flag) => FlagTable.All[flag].Kind == FlagKind.Switch ? _values.GetBool(flag) : _values.GetText(flag).Length > 0;
+    private bool IsEnabled(string flag) =>
+        FlagTable.FlagsByName[flag].Kind == FlagKind.Switch ? _values.GetBool(flag) : _values.GetText(flag).Length > 0;
 
     private string[] SecureUrls(string flagPrefix)
     {
@@ -121,19 +123,20 @@ internal sealed class TlsSettings
             ? (certificate, key)
             : null;
 
-    private (string Certificate, string Key) SelfSigned(string flagPrefix, string folder) => SelfSignedCertificate.GetOrCreate(
+    private (string Certificate, string Key) GetOrCreateSelfSignedFiles(string flagPrefix, string folder) => SelfSignedCertificate.GetOrCreate(
         Path.Combine(_dataDirectory, "fixtures", folder), flagPrefix == PeerFlagPrefix ? _values.GetUrls("listen-peer-urls") : SecureUrls(flagPrefix),
         _values.GetNumber("self-signed-cert-validity"));
 
     private sealed record PeerCertificateSource(
-        PemCertificateSource Listening, PemCertificateSource Dialing, TlsPolicy Policy, bool TrustsAnybody, PeerUrlResolver Urls) : ICertificateSource
+        PemCertificateSource ListeningSource, PemCertificateSource DialingSource, TlsPolicy Policy, bool TrustsAnybody, PeerUrlResolver UrlResolver)
+            : ICertificateSource
     {
-        public TransportCertificates Current() => Listening.Current();
+        public TransportCertificates Current() => ListeningSource.Current();
 
-        public TransportCertificates CurrentForDialing() => Dialing.Current();
+        public TransportCertificates CurrentForDialing() => DialingSource.Current();
 
-        public bool RequiresTlsTo(EndPoint address) => Urls.RequiresTlsTo(address);
+        public bool RequiresTlsTo(EndPoint address) => UrlResolver.RequiresTlsTo(address);
 
-        public bool RequiresTlsAt(EndPoint listener) => Urls.RequiresTlsAt(listener);
+        public bool RequiresTlsAt(EndPoint listener) => UrlResolver.RequiresTlsAt(listener);
     }
 }

@@ -27,10 +27,10 @@ internal sealed class DigestRound(LogPosition position, ReadOnlyMemory<byte> sli
         _digests[member] = digest;
         if (!MajorityDigest.IsEmpty)
             return false;
-        foreach (ReadOnlyMemory<byte> reported in _digests.Values)
+        foreach (ReadOnlyMemory<byte> reportedDigest in _digests.Values)
         {
-            if (!reported.IsEmpty && IsMajority(reported.Span, configuration))
-                MajorityDigest = reported;
+            if (!reportedDigest.IsEmpty && IsMajority(reportedDigest.Span, configuration))
+                MajorityDigest = reportedDigest;
         }
         return !MajorityDigest.IsEmpty;
     }
@@ -47,9 +47,9 @@ internal sealed class DigestRound(LogPosition position, ReadOnlyMemory<byte> sli
     public bool IsUndecided(Configuration configuration) => MajorityDigest.IsEmpty && CountDistinctDigests() > 1 && !HasAllDigests(configuration);
 
     /// <summary>Lists each member's digest, for the log.</summary>
-    public string Describe() => string.Join(", ", _digests.Select(static reported => reported.Value.IsEmpty
-        ? $"member {reported.Key} cannot read its state"
-        : $"member {reported.Key} has {Convert.ToHexStringLower(reported.Value.Span[..Math.Min(8, reported.Value.Length)])}"));
+    public string Describe() => string.Join(", ", _digests.Select(static reportedDigest => reportedDigest.Value.IsEmpty
+        ? $"member {reportedDigest.Key} cannot read its state"
+        : $"member {reportedDigest.Key} has {Convert.ToHexStringLower(reportedDigest.Value.Span[..Math.Min(8, reportedDigest.Value.Length)])}"));
 
     /// <summary>Counts the given members that store data, which excludes witnesses.</summary>
     public static int CountDataMembers(Configuration configuration, ReadOnlySpan<NodeId> members)
@@ -74,9 +74,9 @@ internal sealed class DigestRound(LogPosition position, ReadOnlyMemory<byte> sli
         int count = 0;
         foreach (NodeId voter in voters)
         {
-            bool matches = !configuration.IsWitness(voter) && _digests.TryGetValue(voter, out ReadOnlyMemory<byte> reported)
-                && reported.Span.SequenceEqual(digest);
-            count += matches ? 1 : 0;
+            bool isMatch = !configuration.IsWitness(voter) && _digests.TryGetValue(voter, out ReadOnlyMemory<byte> reportedDigest)
+                && reportedDigest.Span.SequenceEqual(digest);
+            count += isMatch ? 1 : 0;
         }
         return count;
     }

@@ -38,7 +38,7 @@ internal sealed class DigestRoundCoordinator(NodeDriverOptions options, ITranspo
     public void SetConfiguration(Configuration configuration) => _configuration = configuration;
 
     /// <summary>Proposes the next slice when it is due and there is something new to compare.</summary>
-    public void Tick(long nowTick, RaftCore core, LogIndex applied, LogFormat activeFormat)
+    public void Tick(long nowTick, RaftCore core, LogIndex appliedIndex, LogFormat activeFormat)
     {
         if (options.AttestationTicks == 0 || core.Role != Role.Leader || activeFormat.Library < LibraryFormatVersions.FirstWithAttestations)
         {
@@ -48,7 +48,7 @@ internal sealed class DigestRoundCoordinator(NodeDriverOptions options, ITranspo
         if (_term != core.Term)
             BeginTerm(core.Term, nowTick);
         // An idle group stops comparing after one whole pass, so that it can quiesce.
-        bool hasWork = _isPassRunning || applied > _lastSliceIndex;
+        bool hasWork = _isPassRunning || appliedIndex > _lastSliceIndex;
         if (nowTick < _nextRoundTick || _awaitsLocalDigest || !hasWork || DigestRound.CountDataMembers(_configuration, _configuration.Members()) < 2)
             return;
         // Repeat a slice whose digests differ until the missing members have responded.

@@ -16,11 +16,11 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
 
     private readonly List<AttestedInput> _digests = [];
     private AttestedInput? _unconfirmedDigest;
-    private long _resendAt;
+    private long _resendAtTick;
     private int _backoffTicks;
 
     // The start of the next slice, if all slices from the beginning of the state have matched. Null after a gap.
-    private ReadOnlyMemory<byte>? _verifiedUpTo;
+    private ReadOnlyMemory<byte>? _nextUnverifiedSliceStart;
 
     /// <summary>The slice in which the local state differs from the majority's, or null.</summary>
     public AttestedInput? DivergedSlice { get; private set; }
@@ -33,17 +33,17 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
         _digests.Add(localDigest);
         if (_digests.Count > DigestsMax)
             _digests.RemoveAt(0);
-        (_unconfirmedDigest, _backoffTicks, _resendAt) = (localDigest, BackoffTicksMin, nowTick + BackoffTicksMin);
+        (_unconfirmedDigest, _backoffTicks, _resendAtTick) = (localDigest, BackoffTicksMin, nowTick + BackoffTicksMin);
         SendToLeader(localDigest, leader);
     }
 
     public void Tick(NodeId leader, long nowTick)
     {
-        if (_unconfirmedDigest is not { } localDigest || nowTick < _resendAt)
+        if (_unconfirmedDigest is not { } localDigest || nowTick < _resendAtTick)
             return;
         SendToLeader(localDigest, leader);
         _backoffTicks *= 2;
-        _resendAt = nowTick + _backoffTicks;
+        _resendAtTick = nowTick + _backoffTicks;
         if (_backoffTicks > BackoffTicksMax)
             _unconfirmedDigest = null;
     }
@@ -66,11 +66,12 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
             DivergedSlice ??= localDigest;
             return false;
         }
-        if (localDigest.From.IsEmpty || (_verifiedUpTo is { } next && next.Span.SequenceEqual(localDigest.From.Span)))
-            _verifiedUpTo = localDigest.Next;
+        if (localDigest.From.IsEmpty
+            || (_nextUnverifiedSliceStart is { } expectedSliceStart && expectedSliceStart.Span.SequenceEqual(localDigest.From.Span)))
+            _nextUnverifiedSliceStart = localDigest.Next;
         else
-            _verifiedUpTo = null;
-        IsFullyVerified |= _verifiedUpTo is { IsEmpty: true };
+            _nextUnverifiedSliceStart = null;
+        IsFullyVerified |= _nextUnverifiedSliceStart is { IsEmpty: true };
         return true;
     }
 
@@ -78,7 +79,7 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
     public void Reset()
     {
         _digests.Clear();
-        (_unconfirmedDigest, _verifiedUpTo, DivergedSlice) = (null, null, null);
+        (_unconfirmedDigest, _nextUnverifiedSliceStart, DivergedSlice) = (null, null, null);
     }
 
     private void SendToLeader(AttestedInput localDigest, NodeId leader)

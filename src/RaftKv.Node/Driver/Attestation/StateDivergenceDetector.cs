@@ -10,41 +10,41 @@ namespace RaftKv.Node.Driver;
 internal sealed class StateDivergenceDetector
 {
     private readonly DriverContext _context;
-    private readonly DigestRoundCoordinator _rounds;
-    private readonly LocalDigestVerifier _localDigests;
+    private readonly DigestRoundCoordinator _roundCoordinator;
+    private readonly LocalDigestVerifier _digestVerifier;
     private int _rebuildCount;
 
     public StateDivergenceDetector(DriverContext context, Configuration initialConfiguration)
     {
         _context = context;
-        _rounds = new DigestRoundCoordinator(context.Options, context.Transport, context.Observer);
-        _localDigests = new LocalDigestVerifier(context.Options, context.Transport);
+        _roundCoordinator = new DigestRoundCoordinator(context.Options, context.Transport, context.Observer);
+        _digestVerifier = new LocalDigestVerifier(context.Options, context.Transport);
         _rebuildCount = context.Options.Rebuilds;
         SetConfiguration(initialConfiguration);
     }
 
     /// <summary>The slice in which the local state differs from the majority's, or null.</summary>
-    public AttestedInput? DivergedSlice => _localDigests.DivergedSlice;
+    public AttestedInput? DivergedSlice => _digestVerifier.DivergedSlice;
 
     /// <summary>Damage that the state machine has reported, and that is to be repaired by a rebuild; null while there is none.</summary>
-    public StorageCorruptException? Damage { get; set; }
+    public StorageCorruptException? CorruptionError { get; set; }
 
     /// <summary>Whether the state has diverged or is damaged, so that no request may be served from it.</summary>
-    public bool IsStateUntrusted => DivergedSlice is not null || Damage is not null;
+    public bool IsStateUntrusted => DivergedSlice is not null || CorruptionError is not null;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
-    public bool IsDisputed => _rounds.IsDisputed;
+    public bool IsDisputed => _roundCoordinator.IsDisputed;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's.</summary>
     public int RebuildCount => _rebuildCount;
 
-    public void SetConfiguration(Configuration configuration) => _rounds.SetConfiguration(configuration);
+    public void SetConfiguration(Configuration configuration) => _roundCoordinator.SetConfiguration(configuration);
 
     public void Tick(LogFormat activeFormat)
     {
         DriverState state = _context.State;
-        _rounds.Tick(state.Tick, _context.Core, state.Applied, activeFormat);
-        _localDigests.Tick(_context.Core.Leader, state.Tick);
+        _roundCoordinator.Tick(state.CurrentTick, _context.Core, state.AppliedIndex, activeFormat);
+        _digestVerifier.Tick(_context.Core.Leader, state.CurrentTick);
     }
 
     /// <summary>Handles a digest that the local state machine has computed.</summary>
@@ -52,22 +52,22 @@ internal sealed class StateDivergenceDetector
     {
         if (localDigest.Damage is { } damage)
             _context.Observer.StateDamaged(localDigest.Position, damage);
-        _localDigests.Add(localDigest, _context.State.Leader, _context.State.Tick);
-        CompareWithMajority(localDigest.Position, _rounds.RecordLocalDigest(localDigest));
+        _digestVerifier.Add(localDigest, _context.State.Leader, _context.State.CurrentTick);
+        CompareWithMajority(localDigest.Position, _roundCoordinator.RecordLocalDigest(localDigest));
     }
 
     /// <summary>Handles a digest or a verdict from another member.</summary>
     public void OnPeerDigest(NodeId from, AttestationNotice notice)
     {
-        ReadOnlyMemory<byte> majorityDigest = notice is SliceNotice slice ? _rounds.RecordDigest(from, slice) : notice.Digest;
+        ReadOnlyMemory<byte> majorityDigest = notice is SliceNotice slice ? _roundCoordinator.RecordDigest(from, slice) : notice.Digest;
         CompareWithMajority(notice.Position, majorityDigest);
     }
 
     /// <summary>Called after a snapshot has replaced the local state.</summary>
     public void OnStateReplaced()
     {
-        _localDigests.Reset();
-        Damage = null;
+        _digestVerifier.Reset();
+        CorruptionError = null;
     }
 
     private void CompareWithMajority(LogPosition position, ReadOnlyMemory<byte> majorityDigest)
@@ -75,22 +75,24 @@ internal sealed class StateDivergenceDetector
         if (majorityDigest.IsEmpty)
             return;
         bool wasConsistent = DivergedSlice is null;
-        if (_localDigests.CompareWithMajority(position, majorityDigest.Span))
+        if (_digestVerifier.CompareWithMajority(position, majorityDigest.Span))
             _context.Observer.StateConfirmed(position);
         else if (wasConsistent && DivergedSlice is { } slice)
             _context.Observer.StateDiverged(slice.Position, DescribeSlice(slice));
-        if (_rebuildCount == 0 || !_localDigests.IsFullyVerified)
+        if (_rebuildCount == 0 || !_digestVerifier.IsFullyVerified)
             return;
         _rebuildCount = 0;
-        _context.Log.Trust();
+        _context.LogSink.Trust();
     }
 
     /// <summary>Describes a slice by its start, in hexadecimal.</summary>
     public static string DescribeSlice(AttestedInput slice)
     {
         const int bytesMax = 32;
-        ReadOnlySpan<byte> from = slice.From.Span;
-        string startText = from.IsEmpty ? "at the beginning" : $"at {Convert.ToHexStringLower(from[..Math.Min(bytesMax, from.Length)])}";
+        ReadOnlySpan<byte> sliceStart = slice.From.Span;
+        string startText = sliceStart.IsEmpty
+            ? "at the beginning"
+            : $"at {Convert.ToHexStringLower(sliceStart[..Math.Min(bytesMax, sliceStart.Length)])}";
         return slice.Damage is { } damage ? $"{startText} ({damage})" : startText;
     }
 }

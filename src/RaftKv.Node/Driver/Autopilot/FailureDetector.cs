@@ -5,8 +5,8 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>Tracks the members for one term of a leader, from their Raft responses and their reports.</summary>
 /// <param name="options">The driver's options.</param>
-/// <param name="commit">The commit index at the start of the term.</param>
-internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit)
+/// <param name="commitIndex">The commit index at the start of the term.</param>
+internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commitIndex)
 {
     /// <summary>The election timeouts that a change of the leader may take without interrupting the members' records of stability.</summary>
     public const int FailoverElectionTimeouts = 5;
@@ -16,11 +16,11 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private const int StableAfterElectionTimeouts = 180;
 
     private readonly Dictionary<NodeId, MemberReport> _reports = [];
-    private readonly Dictionary<NodeId, long> _eligibleSince = [];
-    private readonly Dictionary<NodeId, long> _stoppingSince = [];
-    private readonly Dictionary<NodeId, long> _behindSince = [];
-    private readonly HashSet<NodeId> _allowedToExit = [];
-    private readonly HashSet<NodeId> _crashed = [];
+    private readonly Dictionary<NodeId, long> _eligibleSinceTick = [];
+    private readonly Dictionary<NodeId, long> _stoppingSinceTick = [];
+    private readonly Dictionary<NodeId, long> _behindSinceTick = [];
+    private readonly HashSet<NodeId> _membersAllowedToExit = [];
+    private readonly HashSet<NodeId> _crashedMembers = [];
 
     // For how many ticks each member was stable before this term. Otherwise every change of the leader would make all members unproven.
     private readonly Dictionary<NodeId, long> _stableTicksBeforeTerm = [];
@@ -29,9 +29,9 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private readonly Dictionary<string, (int Voters, long Tick)> _vacatedZones = [];
     private long? _firstTick;
 
-    // The commit index of one to two election timeouts ago. A member below it counts as behind. _nextRequiredIndex holds its replacement.
-    private LogIndex _requiredIndex = commit;
-    private (long Tick, LogIndex Commit) _nextRequiredIndex = (0, commit);
+    // The commit index of one to two election timeouts ago. A member below it counts as behind. _nextCaughtUpThreshold holds its replacement.
+    private LogIndex _caughtUpThreshold = commitIndex;
+    private (long Tick, LogIndex Commit) _nextCaughtUpThreshold = (0, commitIndex);
 
     private long StableAfterTicks => (long)StableAfterElectionTimeouts * options.ElectionTicks;
 
@@ -43,36 +43,36 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     /// </summary>
     public void RecordReport(NodeId member, MemberReport report)
     {
-        if (ReportOf(member) is { } known && known.Session != report.Session)
+        if (ReportOf(member) is { } previousReport && previousReport.SessionId != report.SessionId)
         {
             Forget(member);
-            if (!known.IsShuttingDown)
-                _crashed.Add(member);
+            if (!previousReport.IsShuttingDown)
+                _crashedMembers.Add(member);
         }
         if (ShutdownPhase(report) >= ShutdownPhase(ReportOf(member)))
             _reports[member] = report;
     }
 
     /// <summary>Records that a stopping member was allowed to exit.</summary>
-    public void MarkAllowedToExit(NodeId member) => _allowedToExit.Add(member);
+    public void MarkAllowedToExit(NodeId member) => _membersAllowedToExit.Add(member);
 
     /// <summary>Returns a view of all members, ordered by ID. The leader is included through its own report.</summary>
     public MemberHealth[] AssessMembers(RaftStatus status, long nowTick)
     {
         Configuration configuration = status.Configuration;
         _firstTick ??= nowTick;
-        if (nowTick - _nextRequiredIndex.Tick >= options.ElectionTicks)
-            (_requiredIndex, _nextRequiredIndex) = (_nextRequiredIndex.Commit, (nowTick, status.Commit));
-        foreach (NodeId removed in _reports.Keys.Union(_behindSince.Keys).Except(configuration.Members()).ToArray())
+        if (nowTick - _nextCaughtUpThreshold.Tick >= options.ElectionTicks)
+            (_caughtUpThreshold, _nextCaughtUpThreshold) = (_nextCaughtUpThreshold.Commit, (nowTick, status.Commit));
+        foreach (NodeId removedMember in _reports.Keys.Union(_behindSinceTick.Keys).Except(configuration.Members()).ToArray())
         {
-            Forget(removed);
+            Forget(removedMember);
             // Unlike the other records, these survive the member's restart: a voter that restarts before it has caught up is still failing.
-            _behindSince.Remove(removed);
-            _crashed.Remove(removed);
+            _behindSinceTick.Remove(removedMember);
+            _crashedMembers.Remove(removedMember);
         }
-        PeerStatus self =
+        PeerStatus localStatus =
             new(status.Self, PeerState.Replicate, status.Last.Index, default, 0, 0, Active: true, status.Formats) { HasAnswered = true };
-        MemberHealth[] members = [.. status.Peers.Append(self).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
+        MemberHealth[] members = [.. status.Peers.Append(localStatus).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
             .Select(peer => AssessMember(peer, configuration, nowTick))];
         TrackVacatedZones(members, nowTick);
         return members;
@@ -85,10 +85,10 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             if (member is { HasVote: true, IsStopping: true, Zone: { } zone } && member.UptimeTicks >= StableAfterTicks)
                 _vacatedZones.TryAdd(zone, (members.Count(other => other.HasVote && other.Zone == zone), nowTick));
         }
-        foreach ((string zone, (int voters, long tick)) in _vacatedZones)
+        foreach ((string zone, (int voterCount, long tick)) in _vacatedZones)
         {
-            int remaining = members.Count(member => member is { HasVote: true, IsStopping: false } && member.Zone == zone);
-            if (remaining >= voters || nowTick - tick > StableAfterTicks)
+            int remainingVoterCount = members.Count(member => member is { HasVote: true, IsStopping: false } && member.Zone == zone);
+            if (remainingVoterCount >= voterCount || nowTick - tick > StableAfterTicks)
                 _vacatedZones.Remove(zone);
         }
     }
@@ -106,48 +106,48 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private MemberHealth AssessMember(PeerStatus peer, Configuration configuration, long nowTick)
     {
         MemberReport? report = ReportOf(peer.Peer);
-        bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _requiredIndex);
+        bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _caughtUpThreshold);
         bool isEligible = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
             && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
             && peer.Formats?.Covers(configuration.Format) == true;
-        long? eligibleTicks = TrackDuration(_eligibleSince, peer.Peer, isEligible, nowTick);
+        long? eligibleTicks = TrackDuration(_eligibleSinceTick, peer.Peer, isEligible, nowTick);
         long uptimeTicks = (long)(report?.UptimeInElectionTimeouts ?? 0) * options.ElectionTicks;
         long stableTicks = UpdateStableTicks(peer.Peer, eligibleTicks, uptimeTicks, nowTick);
         if (stableTicks >= StableAfterTicks)
-            _crashed.Remove(peer.Peer);
+            _crashedMembers.Remove(peer.Peer);
         return new MemberHealth(peer.Peer, MemberKindResolver.Of(peer.Peer, configuration))
         {
             IsLeader = peer.Peer == options.Self,
             UnreachableTicks = peer.SilentTicks,
             IsUnreachable = peer.SilentTicks >= (peer.HasAnswered ? 2 : 1) * options.ElectionTicks,
             IsBehind = isBehind,
-            BehindTicks = TrackDuration(_behindSince, peer.Peer, isBehind, nowTick) ?? 0,
+            BehindTicks = TrackDuration(_behindSinceTick, peer.Peer, isBehind, nowTick) ?? 0,
             IsStopping = report is { IsShuttingDown: true },
             IsDraining = report is { IsDraining: true },
-            StoppingTicks = TrackDuration(_stoppingSince, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
-            MayExit = _allowedToExit.Contains(peer.Peer),
+            StoppingTicks = TrackDuration(_stoppingSinceTick, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
+            MayExit = _membersAllowedToExit.Contains(peer.Peer),
             // Only a member that is responding right now may be promoted.
-            EligibleTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? eligibleTicks : null,
+            TicksEligibleAsVoter = peer.SilentTicks <= 2 * options.HeartbeatTicks ? eligibleTicks : null,
             IsStable = stableTicks >= StableAfterTicks,
             StableTicks = stableTicks,
             UptimeTicks = Math.Max(uptimeTicks, stableTicks),
-            HasCrashed = _crashed.Contains(peer.Peer),
+            HasCrashed = _crashedMembers.Contains(peer.Peer),
             IsInVacatedZone = report?.Zone is { } zone && _vacatedZones.ContainsKey(zone),
             Zone = report?.Zone,
-            Ordinal = report?.Ordinal,
+            PodOrdinal = report?.PodOrdinal,
         };
     }
 
     // Returns for how many ticks a condition has held without interruption, or null if it does not hold.
-    private static long? TrackDuration(Dictionary<NodeId, long> since, NodeId member, bool condition, long nowTick)
+    private static long? TrackDuration(Dictionary<NodeId, long> startTickByMember, NodeId member, bool condition, long nowTick)
     {
         if (!condition)
         {
-            since.Remove(member);
+            startTickByMember.Remove(member);
             return null;
         }
-        since.TryAdd(member, nowTick);
-        return nowTick - since[member];
+        startTickByMember.TryAdd(member, nowTick);
+        return nowTick - startTickByMember[member];
     }
 
     private static int ShutdownPhase(MemberReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;
@@ -155,9 +155,9 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private void Forget(NodeId member)
     {
         _reports.Remove(member);
-        _eligibleSince.Remove(member);
+        _eligibleSinceTick.Remove(member);
         _stableTicksBeforeTerm.Remove(member);
-        _stoppingSince.Remove(member);
-        _allowedToExit.Remove(member);
+        _stoppingSinceTick.Remove(member);
+        _membersAllowedToExit.Remove(member);
     }
 }

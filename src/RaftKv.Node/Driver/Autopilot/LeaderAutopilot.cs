@@ -40,12 +40,12 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     public void Tick(MemberReport localReport)
     {
         // With manual membership, assess only twice per election timeout, because a host may lead thousands of groups.
-        if (_rules is null && _health is not null && context.State.Tick < _nextAssessmentTick)
+        if (_rules is null && _health is not null && context.State.CurrentTick < _nextAssessmentTick)
             return;
-        _nextAssessmentTick = context.State.Tick + _options.ElectionTicks / 2;
+        _nextAssessmentTick = context.State.CurrentTick + _options.ElectionTicks / 2;
         _detector.RecordReport(_options.Self, localReport);
         RaftStatus status = context.Core.Status;
-        MemberHealth[] members = _detector.AssessMembers(status, context.State.Tick);
+        MemberHealth[] members = _detector.AssessMembers(status, context.State.CurrentTick);
         bool isConfigStable = status.Commit >= status.ConfigurationIndex && !status.Configuration.IsJoint;
         UpdateHealth(members, status);
         SendReports(members, status.Configuration, isConfigStable);
@@ -69,26 +69,26 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
 
     private void SendReports(MemberHealth[] members, Configuration configuration, bool isConfigStable)
     {
-        foreach (NodeId removed in _sentReports.Keys.Where(member => !configuration.IsMember(member)).ToArray())
-            _sentReports.Remove(removed);
-        bool hasVacancy = _rules is not null && (configuration.IsJoint || MembershipPolicy.NeedsAnotherVoter(members, _rules));
-        bool hasNoSuccessor = _rules is not null && !configuration.IsJoint && !MembershipPolicy.HasReplacementVoter(members, _rules);
+        foreach (NodeId removedMember in _sentReports.Keys.Where(member => !configuration.IsMember(member)).ToArray())
+            _sentReports.Remove(removedMember);
+        bool hasVoterVacancy = _rules is not null && (configuration.IsJoint || MembershipPolicy.NeedsAnotherVoter(members, _rules));
+        bool hasNoReplacementVoter = _rules is not null && !configuration.IsJoint && !MembershipPolicy.HasReplacementVoter(members, _rules);
         bool isQuorumSafe = _rules is not null && isConfigStable && MembershipPolicy.HasHealthyQuorum(members);
         bool areVotersFinal = _rules is null
-            || (isConfigStable && (hasNoSuccessor || (isQuorumSafe && !MembershipPolicy.CanReplaceVoter(members, _rules))));
+            || (isConfigStable && (hasNoReplacementVoter || (isQuorumSafe && !MembershipPolicy.CanReplaceVoter(members, _rules))));
         bool isLeaderLeaving = members.Any(member => member is { IsLeader: true, IsStopping: true })
-            && members.Any(member => member.EligibleTicks is not null);
-        Configuration committed = context.Core.ConfigurationAt(context.Core.Commit);
+            && members.Any(member => member.TicksEligibleAsVoter is not null);
+        Configuration committedConfiguration = context.Core.ConfigurationAt(context.Core.Commit);
         foreach (MemberHealth member in members)
         {
             bool mayExit = member is { IsStopping: true, IsDraining: false }
-                && (areVotersFinal || (!member.HasVote && !committed.IsVoter(member.Id)));
+                && (areVotersFinal || (!member.HasVote && !committedConfiguration.IsVoter(member.Id)));
             mayExit &= !member.IsLeader || _rules is null || !MembershipPolicy.HasStoppingLearner(members);
-            bool isSpare = _rules is null || (member is { HasVote: false, EligibleTicks: not null } && !hasVacancy);
-            LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.Session ?? 0, mayExit, isSpare, _health)
+            bool isSpareLearner = _rules is null || (member is { HasVote: false, TicksEligibleAsVoter: not null } && !hasVoterVacancy);
+            LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.SessionId ?? 0, mayExit, isSpareLearner, _health)
             {
                 HasQuorumWithoutMember = member.IsStopping && isQuorumSafe,
-                HasNoReplacementVoter = hasNoSuccessor,
+                HasNoReplacementVoter = hasNoReplacementVoter,
                 IsLeaderLeaving = isLeaderLeaving,
             };
             if (member.IsLeader)
@@ -103,18 +103,18 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     private void Send(NodeId member, LeaderReport report)
     {
         if (_sentReports.TryGetValue(member, out (LeaderReport Report, long Tick) lastSent) && lastSent.Report == report
-            && context.State.Tick - lastSent.Tick < ResendAfterElectionTimeouts * _options.ElectionTicks)
+            && context.State.CurrentTick - lastSent.Tick < ResendAfterElectionTimeouts * _options.ElectionTicks)
         {
             return;
         }
-        _sentReports[member] = (report, context.State.Tick);
+        _sentReports[member] = (report, context.State.CurrentTick);
         context.Transport.SendDatagram(member, ReportHeardInput.ChannelOf(_options.Group), report.Encode());
     }
 
     // If the core rejects the decision, the next tick decides again.
     private void Execute(MembershipDecision decision, Configuration configuration)
     {
-        if (!decision.Removed.All(member => TryRecordRemoval(member, configuration)))
+        if (!decision.MembersToRemove.All(member => TryRecordRemoval(member, configuration)))
             return;
         bool isAccepted = decision.NextLeader != NodeId.None
             ? leadershipTransfer.AttemptTransfer(context.Core, decision.NextLeader)
@@ -130,7 +130,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
             return true;
         Memory<byte> envelope = CommandEnvelope.CopyPayload(command, new byte[CommandEnvelope.HeaderBytes + command.Length]);
         // No caller waits for the result.
-        CommandEnvelope.WriteHeader(envelope.Span, NodeId.None, session: 0, requestId: 0);
+        CommandEnvelope.WriteHeader(envelope.Span, NodeId.None, sessionId: 0, requestId: 0);
         return context.Core.Propose(requestId: 0, envelope).Status == ProposeStatus.Appended;
     }
 }

@@ -6,17 +6,17 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>The leader's report to one member: the cluster's health and that member's status.</summary>
 /// <param name="Term">The leader's term.</param>
-/// <param name="Session">The session of the member that the report is for, or 0 if the member has not reported.</param>
+/// <param name="SessionId">The session of the member that the report is for, or 0 if the member has not reported.</param>
 /// <param name="MayExit">Whether the member is stopping and may exit now.</param>
 /// <param name="IsSpareLearner">Whether the member is eligible to vote, but the cluster needs no further voter.</param>
 /// <param name="Health">The cluster's health, or null until the leader knows which members are reachable.</param>
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
-internal sealed record LeaderReport(Term Term, long Session, bool MayExit, bool IsSpareLearner, ClusterHealth? Health)
+internal sealed record LeaderReport(Term Term, long SessionId, bool MayExit, bool IsSpareLearner, ClusterHealth? Health)
 {
     private const byte KindByte = 2;
     private const int FixedBytes = 26;
     private const int MayExitFlag = 1;
-    private const int SpareFlag = 2;
+    private const int SpareLearnerFlag = 2;
     private const int HasHealthFlag = 4;
     private const int DegradedFlag = 8;
     private const int QuorumWithoutMemberFlag = 16;
@@ -38,24 +38,24 @@ internal sealed record LeaderReport(Term Term, long Session, bool MayExit, bool 
 
     public byte[] Encode()
     {
-        NodeId[] absent = [.. Health?.Absent.Take(AbsentMembersMax) ?? []];
+        NodeId[] absentMembers = [.. Health?.Absent.Take(AbsentMembersMax) ?? []];
         string activity = Health?.Activity ?? "";
         int activityBytes = Math.Min(activity.Length, ActivityBytesMax);
-        byte[] bytes = new byte[FixedBytes + absent.Length * sizeof(long) + activityBytes];
+        byte[] bytes = new byte[FixedBytes + absentMembers.Length * sizeof(long) + activityBytes];
         bytes[0] = KindByte;
-        bytes[1] = (byte)((MayExit ? MayExitFlag : 0) | (IsSpareLearner ? SpareFlag : 0)
+        bytes[1] = (byte)((MayExit ? MayExitFlag : 0) | (IsSpareLearner ? SpareLearnerFlag : 0)
             | (Health is null ? 0 : HasHealthFlag) | (Health?.IsDegraded == true ? DegradedFlag : 0)
             | (HasQuorumWithoutMember ? QuorumWithoutMemberFlag : 0) | (HasNoReplacementVoter ? NoReplacementFlag : 0) | (IsLeaderLeaving
                 ? LeaderLeavingFlag
                 : 0));
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Term.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), Session);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), SessionId);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(18), (ushort)(Health?.FailuresTolerated ?? 0));
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(20), (ushort)(Health?.Voters ?? 0));
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(22), (ushort)absent.Length);
+        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(22), (ushort)absentMembers.Length);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(24), (ushort)activityBytes);
-        for (int i = 0; i < absent.Length; i++)
-            BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(FixedBytes + i * sizeof(long)), absent[i].Value);
+        for (int i = 0; i < absentMembers.Length; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(FixedBytes + i * sizeof(long)), absentMembers[i].Value);
         Encoding.ASCII.GetBytes(activity.AsSpan(0, activityBytes), bytes.AsSpan(bytes.Length - activityBytes));
         return bytes;
     }
@@ -65,24 +65,25 @@ internal sealed record LeaderReport(Term Term, long Session, bool MayExit, bool 
     {
         if (bytes.Length < FixedBytes || bytes[0] != KindByte)
             return null;
-        (int count, int activityBytes) = (BinaryPrimitives.ReadUInt16LittleEndian(bytes[22..]), BinaryPrimitives.ReadUInt16LittleEndian(bytes[24..]));
-        int activityOffset = FixedBytes + count * sizeof(long);
+        (int absentCount, int activityBytes) =
+            (BinaryPrimitives.ReadUInt16LittleEndian(bytes[22..]), BinaryPrimitives.ReadUInt16LittleEndian(bytes[24..]));
+        int activityOffset = FixedBytes + absentCount * sizeof(long);
         if (bytes.Length < activityOffset + activityBytes)
             return null;
-        NodeId[] absent = new NodeId[count];
-        for (int i = 0; i < count; i++)
-            absent[i] = new NodeId(BinaryPrimitives.ReadInt64LittleEndian(bytes[(FixedBytes + i * sizeof(long))..]));
+        NodeId[] absentMembers = new NodeId[absentCount];
+        for (int i = 0; i < absentCount; i++)
+            absentMembers[i] = new NodeId(BinaryPrimitives.ReadInt64LittleEndian(bytes[(FixedBytes + i * sizeof(long))..]));
         ClusterHealth? health = (bytes[1] & HasHealthFlag) == 0 ? null : new()
         {
             FailuresTolerated = BinaryPrimitives.ReadUInt16LittleEndian(bytes[18..]),
             Voters = BinaryPrimitives.ReadUInt16LittleEndian(bytes[20..]),
-            Absent = absent,
+            Absent = absentMembers,
             IsDegraded = (bytes[1] & DegradedFlag) != 0,
             Activity = Encoding.ASCII.GetString(bytes.Slice(activityOffset, activityBytes)),
         };
         return new LeaderReport(
             new Term(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..])), BinaryPrimitives.ReadInt64LittleEndian(bytes[10..]),
-            (bytes[1] & MayExitFlag) != 0, (bytes[1] & SpareFlag) != 0, health)
+            (bytes[1] & MayExitFlag) != 0, (bytes[1] & SpareLearnerFlag) != 0, health)
         {
             HasQuorumWithoutMember = (bytes[1] & QuorumWithoutMemberFlag) != 0,
             HasNoReplacementVoter = (bytes[1] & NoReplacementFlag) != 0,

@@ -43,7 +43,7 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
 
     private LeaderReport? CurrentReport => _lastReport?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _lastReport : null;
 
-    private LeaderReport? ReportForThisSession => CurrentReport?.Session == _options.Session ? CurrentReport : null;
+    private LeaderReport? ReportForThisSession => CurrentReport?.SessionId == _options.Session ? CurrentReport : null;
 
     private Configuration LatestConfiguration => membership.Configuration;
 
@@ -51,11 +51,14 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
     {
         get
         {
-            (Configuration latest, Configuration committed) = (LatestConfiguration, context.Core.ConfigurationAt(context.Core.Commit));
-            if (!HasAutomaticMembership || !(latest.IsVoter(_options.Self) || committed.IsVoter(_options.Self)))
+            (Configuration latestConfiguration, Configuration committedConfiguration) =
+                (LatestConfiguration, context.Core.ConfigurationAt(context.Core.Commit));
+            if (!HasAutomaticMembership || !(latestConfiguration.IsVoter(_options.Self) || committedConfiguration.IsVoter(_options.Self)))
                 return false;
-            bool isChanging = latest.IsJoint || committed.IsJoint || !(committed.Voters.IsEmpty || latest.Voters.SequenceEqual(committed.Voters));
-            return isChanging || latest.Voters.Length > _options.Voters || latest.Learners.ToArray().Except(_leavingLearners ?? []).Any();
+            bool areVotersChanging = latestConfiguration.IsJoint || committedConfiguration.IsJoint
+                || !(committedConfiguration.Voters.IsEmpty || latestConfiguration.Voters.SequenceEqual(committedConfiguration.Voters));
+            return areVotersChanging || latestConfiguration.Voters.Length > _options.Voters
+                || latestConfiguration.Learners.ToArray().Except(_leavingLearners ?? []).Any();
         }
     }
 
@@ -63,14 +66,15 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
         _options.Session, _isStopping || (_isDraining && LatestConfiguration.IsVoter(_options.Self)), _options.Zone)
     {
         IsDraining = _isDraining && !_isStopping,
-        Ordinal = _options.Ordinal,
-        UptimeInElectionTimeouts = (ushort)Math.Min(ushort.MaxValue, (context.State.Tick - InContactSince) / _options.ElectionTicks),
+        PodOrdinal = _options.PodOrdinal,
+        UptimeInElectionTimeouts = (ushort)Math.Min(ushort.MaxValue, (context.State.CurrentTick - LeaderContactStartTick) / _options.ElectionTicks),
     };
 
-    private long InContactSince =>
-        _leaderContactTicks is var (since, last) && context.State.Tick - last <= FailureDetector.FailoverElectionTimeouts * _options.ElectionTicks
-            ? since
-            : context.State.Tick;
+    private long LeaderContactStartTick =>
+        _leaderContactTicks is var (firstContactTick, lastContactTick)
+            && context.State.CurrentTick - lastContactTick <= FailureDetector.FailoverElectionTimeouts * _options.ElectionTicks
+            ? firstContactTick
+            : context.State.CurrentTick;
 
     /// <summary>Notifies the leader immediately that the application has begun to shut down but still uses the member.</summary>
     public void OnDraining()
@@ -110,7 +114,7 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
         // Report at every tick until the leader responds, and during a shutdown, because the policy waits for those reports. A zone can be reported
         // later. With manual membership, report only to get the cluster's health in response.
         bool isUrgent = HasAutomaticMembership && (ReportForThisSession is null || _isStopping || _isDraining);
-        if (isUrgent || (context.State.Tick % _options.ElectionTicks == 0 && (HasAutomaticMembership || Health is null)))
+        if (isUrgent || (context.State.CurrentTick % _options.ElectionTicks == 0 && (HasAutomaticMembership || Health is null)))
             SendReport();
     }
 
@@ -128,8 +132,8 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
     private void ApplyReport(LeaderReport? report)
     {
         _lastReport = report;
-        _leaderContactTicks = (InContactSince, context.State.Tick);
-        _mayExit |= _isStopping && report is { MayExit: true } && report.Session == _options.Session;
+        _leaderContactTicks = (LeaderContactStartTick, context.State.CurrentTick);
+        _mayExit |= _isStopping && report is { MayExit: true } && report.SessionId == _options.Session;
         if (HasAutomaticMembership && report is not null)
             _leavingLearners = report.HasNoReplacementVoter ? LatestConfiguration.Learners.ToArray() : null;
     }

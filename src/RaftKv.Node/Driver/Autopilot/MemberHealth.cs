@@ -30,8 +30,8 @@ internal sealed record MemberHealth(NodeId Id, MemberKind Kind)
     /// <summary>For how many ticks this leader has known that the member is stopping.</summary>
     public long StoppingTicks { get; init; }
 
-    /// <inheritdoc cref="NodeDriverOptions.Ordinal"/>
-    public int? Ordinal { get; init; }
+    /// <inheritdoc cref="NodeDriverOptions.PodOrdinal"/>
+    public int? PodOrdinal { get; init; }
 
     /// <summary>Whether the member is stopping and has been allowed to exit.</summary>
     public bool MayExit { get; init; }
@@ -40,7 +40,7 @@ internal sealed record MemberHealth(NodeId Id, MemberKind Kind)
     /// For how many ticks the member has been fit to vote: responding, caught up, with its incarnation recorded, and not stopping. Null if it is not
     /// fit now.
     /// </summary>
-    public long? EligibleTicks { get; init; }
+    public long? TicksEligibleAsVoter { get; init; }
 
     /// <summary>Whether the member has been fit to vote for so long that it is unlikely to be in a crash loop.</summary>
     public bool IsStable { get; init; }

@@ -4,11 +4,11 @@ using System.Text;
 namespace RaftKv.Node.Driver;
 
 /// <summary>A member's report about itself to the leader, which responds with a <see cref="LeaderReport"/>.</summary>
-/// <param name="Session">The member's session.</param>
+/// <param name="SessionId">The member's session.</param>
 /// <param name="IsStopping">Whether the member is shutting down, so that it must be replaced as a voter.</param>
 /// <param name="Zone">The member's zone, or null.</param>
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
-internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
+internal sealed record MemberReport(long SessionId, bool IsStopping, string? Zone)
 {
     private const byte KindByte = 1;
     private const int FixedBytes = 11;
@@ -23,8 +23,8 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
     /// </remarks>
     public bool IsDraining { get; init; }
 
-    /// <inheritdoc cref="NodeDriverOptions.Ordinal"/>
-    public int? Ordinal { get; init; }
+    /// <inheritdoc cref="NodeDriverOptions.PodOrdinal"/>
+    public int? PodOrdinal { get; init; }
 
     /// <summary>For how many election timeouts this process has been in contact with a leader, apart from elections.</summary>
     /// <remarks>It has two bytes, because earlier releases take any four bytes after the zone for an ordinal.</remarks>
@@ -35,11 +35,12 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
     public byte[] Encode()
     {
         int zoneBytes = Math.Min(Zone?.Length ?? 0, byte.MaxValue);
-        byte[] bytes = new byte[FixedBytes + zoneBytes + (Ordinal is null ? 0 : sizeof(int)) + (UptimeInElectionTimeouts == 0 ? 0 : sizeof(ushort))];
+        byte[] bytes = new byte[FixedBytes + zoneBytes + (PodOrdinal is null ? 0 : sizeof(int))
+            + (UptimeInElectionTimeouts == 0 ? 0 : sizeof(ushort))];
         (bytes[0], bytes[1], bytes[10]) = (KindByte, (byte)((IsStopping ? StoppingFlag : 0) | (IsDraining ? DrainingFlag : 0)), (byte)zoneBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Session);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), SessionId);
         Encoding.ASCII.GetBytes(Zone.AsSpan(0, zoneBytes), bytes.AsSpan(FixedBytes));
-        if (Ordinal is { } ordinal)
+        if (PodOrdinal is { } ordinal)
             BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedBytes + zoneBytes), ordinal);
         if (UptimeInElectionTimeouts > 0)
         {
@@ -55,14 +56,15 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
         if (bytes.Length < FixedBytes || bytes[0] != KindByte || bytes.Length < FixedBytes + bytes[10])
             return null;
         string? zone = bytes[10] == 0 ? null : Encoding.ASCII.GetString(bytes.Slice(FixedBytes, bytes[10]));
-        ReadOnlySpan<byte> rest = bytes[(FixedBytes + bytes[10])..];
-        bool hasOrdinal = BinaryPrimitives.TryReadInt32LittleEndian(rest, out int ordinal);
-        rest = rest[(hasOrdinal ? sizeof(int) : 0)..];
+        ReadOnlySpan<byte> optionalFields = bytes[(FixedBytes + bytes[10])..];
+        bool hasOrdinal = BinaryPrimitives.TryReadInt32LittleEndian(optionalFields, out int ordinal);
+        optionalFields = optionalFields[(hasOrdinal ? sizeof(int) : 0)..];
         return new MemberReport(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), IsStopping: (bytes[1] & StoppingFlag) != 0, zone)
         {
             IsDraining = (bytes[1] & DrainingFlag) != 0,
-            Ordinal = hasOrdinal ? ordinal : null,
-            UptimeInElectionTimeouts = (bytes[1] & HasUptimeFlag) != 0 && BinaryPrimitives.TryReadUInt16LittleEndian(rest, out ushort uptime)
+            PodOrdinal = hasOrdinal ? ordinal : null,
+            UptimeInElectionTimeouts = (bytes[1] & HasUptimeFlag) != 0
+                && BinaryPrimitives.TryReadUInt16LittleEndian(optionalFields, out ushort uptime)
                 ? uptime
                 : default,
         };

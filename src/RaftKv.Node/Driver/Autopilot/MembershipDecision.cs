@@ -7,19 +7,19 @@ namespace RaftKv.Node.Driver;
 /// <param name="Description">The action and its reason, as one sentence.</param>
 internal sealed record MembershipDecision(string Description)
 {
-    public IReadOnlyList<NodeId> Promoted { get; init; } = [];
+    public IReadOnlyList<NodeId> MembersToPromote { get; init; } = [];
 
-    public IReadOnlyList<NodeId> Demoted { get; init; } = [];
+    public IReadOnlyList<NodeId> MembersToDemote { get; init; } = [];
 
-    public IReadOnlyList<NodeId> Removed { get; init; } = [];
+    public IReadOnlyList<NodeId> MembersToRemove { get; init; } = [];
 
     /// <summary>The target of a leadership transfer, or no node if the decision is a configuration change.</summary>
     public NodeId NextLeader { get; init; }
 
     public MemberChange[] ToMemberChanges() =>
     [
-        .. Promoted.Select(member => new MemberChange(MemberChangeKind.AddVoter, member)),
-        .. Demoted.Select(member => new MemberChange(MemberChangeKind.AddLearner, member)),
-        .. Removed.Select(member => new MemberChange(MemberChangeKind.Remove, member)),
+        .. MembersToPromote.Select(member => new MemberChange(MemberChangeKind.AddVoter, member)),
+        .. MembersToDemote.Select(member => new MemberChange(MemberChangeKind.AddLearner, member)),
+        .. MembersToRemove.Select(member => new MemberChange(MemberChangeKind.Remove, member)),
     ];
 }

@@ -20,7 +20,7 @@ internal static class MembershipPolicy
             return null;
         return ReplaceFailedVoter(members, rules) ?? PromoteLearners(members, rules)
             ?? DemoteSurplusVoter(members, rules) ?? RemoveGoneLearners(members, rules) ?? StepDownIfDraining(members)
-            ?? Rebalance(members) ?? TolerateZoneLoss(members, rules);
+            ?? Rebalance(members) ?? RebalanceToSurviveZoneLoss(members, rules);
     }
 
     /// <summary>
@@ -28,17 +28,17 @@ internal static class MembershipPolicy
     /// </summary>
     public static bool NeedsAnotherVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        MemberHealth[] projected =
+        MemberHealth[] projectedMembers =
             [.. members.Select(member => member.IsUnreachable || member.IsBehind ? member with { UnreachableTicks = long.MaxValue } : member)];
         MembershipRules immediateRules = rules with { PromoteAfterTicks = 0 };
-        return (ReplaceFailedVoter(projected, immediateRules) ?? PromoteLearners(projected, immediateRules)) is not null;
+        return (ReplaceFailedVoter(projectedMembers, immediateRules) ?? PromoteLearners(projectedMembers, immediateRules)) is not null;
     }
 
     /// <summary>
     /// Whether a stopping voter will be demoted if it waits, because there is a surplus voter or a reachable learner to replace it.
     /// </summary>
     public static bool CanReplaceVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules) =>
-        members.Count(member => member.HasVote) > rules.TargetVoters
+        members.Count(member => member.HasVote) > rules.TargetVoterCount
         || members.Any(member => member is { Kind: MemberKind.Learner, IsUnreachable: false, IsStopping: false });
 
     /// <summary>
@@ -46,10 +46,10 @@ internal static class MembershipPolicy
     /// unreachable.
     /// </summary>
     public static bool HasReplacementVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules) =>
-        members.Count(member => member.HasVote) > rules.TargetVoters || members.Any(member => member is { HasVote: false, IsStopping: false });
+        members.Count(member => member.HasVote) > rules.TargetVoterCount || members.Any(member => member is { HasVote: false, IsStopping: false });
 
     /// <summary>Whether the voters that respond, have caught up and are not stopping are a quorum.</summary>
-    public static bool HasHealthyQuorum(IReadOnlyList<MemberHealth> members) => IsQuorum(members, member => member.EligibleTicks is not null);
+    public static bool HasHealthyQuorum(IReadOnlyList<MemberHealth> members) => IsQuorum(members, member => member.TicksEligibleAsVoter is not null);
 
     /// <summary>
     /// Whether a learner is stopping. A stopping leader removes that learner first, because the next leader would not know that the learner has left
@@ -65,29 +65,29 @@ internal static class MembershipPolicy
     // The leader is replaced last.
     private static MembershipDecision? ReplaceFailedVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        bool isSurplus = members.Count(member => member.HasVote) > rules.TargetVoters;
-        IEnumerable<MemberHealth> failed = members
+        bool hasSurplusVoters = members.Count(member => member.HasVote) > rules.TargetVoterCount;
+        IEnumerable<MemberHealth> failedVoters = members
             .Where(member => member.Kind == MemberKind.Voter
                 && (member.IsStopping || member.UnreachableTicks >= rules.ReplaceAfterTicks || member.BehindTicks >= rules.ReplaceAfterTicks))
             .OrderBy(member => member.IsLeader).ThenBy(member => member.IsStopping);
-        foreach (MemberHealth voter in failed)
+        foreach (MemberHealth voter in failedVoters)
         {
-            MemberHealth? successor = isSurplus
+            MemberHealth? successor = hasSurplusVoters
                 ? null
                 : PromotableLearners(members, voter.IsStopping ? 0 : rules.PromoteAfterTicks, excluded: voter).FirstOrDefault();
-            if ((successor is null && !isSurplus) || (voter.IsLeader && HasStoppingLearner(members)))
+            if ((successor is null && !hasSurplusVoters) || (voter.IsLeader && HasStoppingLearner(members)))
                 continue;
 
             // Delay promoting a higher ordinal. If a StatefulSet scales to zero, that pod stops moments later, and low ordinals must stay voters.
-            if (voter.IsStopping && successor?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.PromoteAfterTicks)
+            if (voter.IsStopping && successor?.PodOrdinal > voter.PodOrdinal && voter.StoppingTicks < rules.PromoteAfterTicks)
                 continue;
-            if (voter.IsLeader && ChooseNextLeader(members) is { } next)
-                return new($"Leadership moves to member {next.Id}, because leader {voter.Id} is shutting down.") { NextLeader = next.Id };
+            if (voter.IsLeader && ChooseNextLeader(members) is { } nextLeader)
+                return new($"Leadership moves to member {nextLeader.Id}, because leader {voter.Id} is shutting down.") { NextLeader = nextLeader.Id };
             string reason = voter.IsStopping ? "it is shutting down"
                 : voter.IsUnreachable ? "it has been unreachable for longer than ReplaceVoterAfter"
                 : "it has lagged behind the log for longer than ReplaceVoterAfter (check its disk)";
             return successor is null
-                ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { Demoted = [voter.Id] }
+                ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { MembersToDemote = [voter.Id] }
                 : SwapVoter(voter, successor, reason);
         }
         return null;
@@ -97,18 +97,20 @@ internal static class MembershipPolicy
     // could be restarted.
     private static MembershipDecision? PromoteLearners(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        int voters = members.Count(member => member.HasVote);
-        int promotionCount = Math.Min(rules.TargetVoters - voters, voters % 2 == 0 ? 1 : 2);
-        List<NodeId> promoted = [];
-        while (promoted.Count < promotionCount && PromotableLearners(members, rules.PromoteAfterTicks).FirstOrDefault() is { } successor)
+        int voterCount = members.Count(member => member.HasVote);
+        int promotionCount = Math.Min(rules.TargetVoterCount - voterCount, voterCount % 2 == 0 ? 1 : 2);
+        List<NodeId> promotedLearners = [];
+        while (promotedLearners.Count < promotionCount && PromotableLearners(members, rules.PromoteAfterTicks).FirstOrDefault() is { } successor)
         {
-            promoted.Add(successor.Id);
+            promotedLearners.Add(successor.Id);
             members = [.. members.Select(member => member == successor ? successor with { Kind = MemberKind.Voter } : member)];
         }
-        return promotionCount > 0 && promoted.Count == promotionCount
-            ? new($"Promoting {MemberListFormatter.Format(promoted)}, because Voters is {rules.TargetVoters} and the cluster has {voters}.")
+        return promotionCount > 0 && promotedLearners.Count == promotionCount
+            ? new(
+                $"Promoting {MemberListFormatter.Format(promotedLearners)}, "
+                    + $"because Voters is {rules.TargetVoterCount} and the cluster has {voterCount}.")
             {
-                Promoted = promoted,
+                MembersToPromote = promotedLearners,
             }
             : null;
     }
@@ -117,59 +119,65 @@ internal static class MembershipPolicy
     // waits until a voter stops or dies.
     private static MembershipDecision? DemoteSurplusVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        int voters = members.Count(member => member.HasVote);
-        if (voters <= rules.TargetVoters || voters % 2 != 0)
+        int voterCount = members.Count(member => member.HasVote);
+        if (voterCount <= rules.TargetVoterCount || voterCount % 2 != 0)
             return null;
         MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false })
-            .OrderBy(member => member.IsHealthy).ThenByDescending(member => VotersInZone(members, member.Zone)).FirstOrDefault();
+            .OrderBy(member => member.IsHealthy).ThenByDescending(member => CountVotersInZone(members, member.Zone)).FirstOrDefault();
         return voter is null
             ? null
-            : new($"Member {voter.Id} becomes a learner, because Voters is {rules.TargetVoters} and the cluster has {voters}.")
+            : new($"Member {voter.Id} becomes a learner, because Voters is {rules.TargetVoterCount} and the cluster has {voterCount}.")
             {
-                Demoted = [voter.Id],
+                MembersToDemote = [voter.Id],
             };
     }
 
     private static MembershipDecision? RemoveGoneLearners(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        NodeId[] stopped = [.. members.Where(member => member is { HasVote: false, MayExit: true } or
+        NodeId[] stoppedLearners = [.. members.Where(member => member is { HasVote: false, MayExit: true } or
             { HasVote: false, IsStopping: true, IsUnreachable: true }).Select(member => member.Id)];
-        if (stopped.Length > 0)
-            return new($"Removing {MemberListFormatter.Format(stopped)}, because of a graceful shutdown.") { Removed = stopped };
-        NodeId[] dead =
+        if (stoppedLearners.Length > 0)
+            return new($"Removing {MemberListFormatter.Format(stoppedLearners)}, because of a graceful shutdown.")
+            {
+                MembersToRemove = stoppedLearners,
+            };
+        NodeId[] deadLearners =
             [.. members.Where(member => !member.HasVote && member.UnreachableTicks >= rules.RemoveAfterTicks).Select(member => member.Id)];
-        return dead.Length > 0
-            ? new($"Removing {MemberListFormatter.Format(dead)}, because no response arrived within RemoveMemberAfter.") { Removed = dead }
+        return deadLearners.Length > 0
+            ? new($"Removing {MemberListFormatter.Format(deadLearners)}, because no response arrived within RemoveMemberAfter.")
+            {
+                MembersToRemove = deadLearners,
+            }
             : null;
     }
 
     // Transfers leadership as soon as the leader drains, even if it must remain a voter, because it may be killed at any moment.
     private static MembershipDecision? StepDownIfDraining(IReadOnlyList<MemberHealth> members) =>
-        members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && ChooseNextLeader(members) is { } next
-            ? new($"Leadership moves to member {next.Id}, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
+        members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && ChooseNextLeader(members) is { } nextLeader
+            ? new($"Leadership moves to member {nextLeader.Id}, because leader {leader.Id} is shutting down.") { NextLeader = nextLeader.Id }
             : null;
 
     // Swaps a voter for a better placed learner. Nothing has failed, so the swap only adds risk, and requires a proven learner and a quorum of proven
     // voters.
     private static MembershipDecision? Rebalance(IReadOnlyList<MemberHealth> members) =>
-        members.All(member => !member.HasVote || member.EligibleTicks is not null) && IsQuorum(members, member => member.IsStable)
+        members.All(member => !member.HasVote || member.TicksEligibleAsVoter is not null) && IsQuorum(members, member => member.IsStable)
             ? SpreadAcrossZones(members) ?? PreferLowOrdinals(members)
             : null;
 
     // A bootstrap or a rollout can leave a quorum in one zone, and then no learner is proven yet. So a single swap that ends this state may promote
     // a learner that is about as old as that zone's youngest voter, or that succeeds a voter of its own zone. If it crashes, a quorum remains.
-    private static MembershipDecision? TolerateZoneLoss(IReadOnlyList<MemberHealth> members, MembershipRules rules)
+    private static MembershipDecision? RebalanceToSurviveZoneLoss(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
         MemberHealth[] voters = [.. members.Where(member => member.HasVote)];
-        int tolerated = (voters.Length - 1) / 2;
+        int failuresTolerated = (voters.Length - 1) / 2;
         MemberHealth[] majorityZoneVoters =
-            [.. voters.Where(member => VotersInZone(members, member.Zone) > tolerated).OrderBy(member => member.UptimeTicks)];
-        if (majorityZoneVoters.Length != tolerated + 1 || voters.Any(member => member.EligibleTicks is null || member.Zone is null))
+            [.. voters.Where(member => CountVotersInZone(members, member.Zone) > failuresTolerated).OrderBy(member => member.UptimeTicks)];
+        if (majorityZoneVoters.Length != failuresTolerated + 1 || voters.Any(member => member.TicksEligibleAsVoter is null || member.Zone is null))
             return null;
         MemberHealth? voter = majorityZoneVoters.FirstOrDefault(member => member is { Kind: MemberKind.Voter, IsLeader: false });
         MemberHealth? successor = PromotableLearners(members, rules.PromoteAfterTicks).FirstOrDefault(
             learner => learner is { Zone: not null, HasCrashed: false }
-            && VotersInZone(members, learner.Zone) < tolerated
+            && CountVotersInZone(members, learner.Zone) < failuresTolerated
             && (learner.IsInVacatedZone || 2 * learner.StableTicks > majorityZoneVoters[0].UptimeTicks));
         return voter is null || successor is null ? null : SwapVoter(voter, successor, $"the quorum would not survive the loss of zone {voter.Zone}");
     }
@@ -178,29 +186,34 @@ internal static class MembershipPolicy
     private static MembershipDecision? SpreadAcrossZones(IReadOnlyList<MemberHealth> members)
     {
         MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
-            .MaxBy(member => VotersInZone(members, member.Zone));
+            .MaxBy(member => CountVotersInZone(members, member.Zone));
         MemberHealth? successor = StablePromotableLearners(members).FirstOrDefault(member => member.Zone is not null);
         if (voter is null || successor is null)
             return null;
-        (int fromZoneVoters, int toZoneVoters) = (VotersInZone(members, voter.Zone), VotersInZone(members, successor.Zone));
-        return fromZoneVoters - toZoneVoters < 2
+        (int sourceZoneVoterCount, int targetZoneVoterCount) = (CountVotersInZone(members, voter.Zone), CountVotersInZone(members, successor.Zone));
+        return sourceZoneVoterCount - targetZoneVoterCount < 2
             ? null
-            : SwapVoter(voter, successor, $"zone {voter.Zone} has {fromZoneVoters} voters and zone {successor.Zone} has {toZoneVoters}");
+            : SwapVoter(
+                voter, successor, $"zone {voter.Zone} has {sourceZoneVoterCount} voters and zone {successor.Zone} has {targetZoneVoterCount}");
     }
 
     // Prefers low ordinals as voters, because a StatefulSet removes its highest ordinals first and starts its lowest first. A swap never makes the
     // spread of voters over the zones less even.
     private static MembershipDecision? PreferLowOrdinals(IReadOnlyList<MemberHealth> members)
     {
-        foreach (MemberHealth voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))
+        foreach (MemberHealth voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.PodOrdinal))
         {
-            MemberHealth? successor = StablePromotableLearners(members, excluded: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
-                && (learner.Zone == voter.Zone || VotersInZone(members, learner.Zone) < VotersInZone(members, voter.Zone)));
+            MemberHealth? successor = StablePromotableLearners(members, excluded: voter).FirstOrDefault(
+                learner => learner.PodOrdinal < voter.PodOrdinal
+                && (learner.Zone == voter.Zone || CountVotersInZone(members, learner.Zone) < CountVotersInZone(members, voter.Zone)));
             if (successor is null)
                 continue;
-            string reason = $"ordinal {successor.Ordinal} is preferred to ordinal {voter.Ordinal}";
-            return voter.IsLeader && ChooseNextLeader(members) is { } next
-                ? new($"Leadership moves to member {next.Id}, because leader {voter.Id} gives up its vote: {reason}.") { NextLeader = next.Id }
+            string reason = $"ordinal {successor.PodOrdinal} is preferred to ordinal {voter.PodOrdinal}";
+            return voter.IsLeader && ChooseNextLeader(members) is { } nextLeader
+                ? new($"Leadership moves to member {nextLeader.Id}, because leader {voter.Id} gives up its vote: {reason}.")
+                {
+                    NextLeader = nextLeader.Id,
+                }
                 : SwapVoter(voter, successor, reason);
         }
 
@@ -208,25 +221,29 @@ internal static class MembershipPolicy
     }
 
     private static MemberHealth? ChooseNextLeader(IReadOnlyList<MemberHealth> members) => members
-        .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, EligibleTicks: not null }).MinBy(
-            member => member.Ordinal ?? int.MaxValue);
+        .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, TicksEligibleAsVoter: not null }).MinBy(
+            member => member.PodOrdinal ?? int.MaxValue);
 
     // The learners that can be promoted, best first: those that have not crashed, then by fewest voters in the zone, then proven, then lowest
     // ordinal, then fit for longest.
     private static IEnumerable<MemberHealth> PromotableLearners(
         IReadOnlyList<MemberHealth> members, long eligibleTicksMin, MemberHealth? excluded = null) => members
-        .Where(member => member.Kind == MemberKind.Learner && member.EligibleTicks >= eligibleTicksMin)
+        .Where(member => member.Kind == MemberKind.Learner && member.TicksEligibleAsVoter >= eligibleTicksMin)
         .OrderBy(member => member.HasCrashed)
-        .ThenBy(member => VotersInZone(members, member.Zone) - (excluded is not null && excluded.Zone == member.Zone ? 1 : 0))
-        .ThenByDescending(member => member.IsStable).ThenBy(member => member.Ordinal ?? int.MaxValue)
-        .ThenByDescending(member => member.EligibleTicks);
+        .ThenBy(member => CountVotersInZone(members, member.Zone) - (excluded is not null && excluded.Zone == member.Zone ? 1 : 0))
+        .ThenByDescending(member => member.IsStable).ThenBy(member => member.PodOrdinal ?? int.MaxValue)
+        .ThenByDescending(member => member.TicksEligibleAsVoter);
 
     private static IEnumerable<MemberHealth> StablePromotableLearners(IReadOnlyList<MemberHealth> members, MemberHealth? excluded = null) =>
         PromotableLearners(members, eligibleTicksMin: 0, excluded).Where(member => member.IsStable);
 
-    private static int VotersInZone(IReadOnlyList<MemberHealth> members, string? zone) =>
+    private static int CountVotersInZone(IReadOnlyList<MemberHealth> members, string? zone) =>
         members.Count(member => member.HasVote && member.Zone == zone);
 
     private static MembershipDecision SwapVoter(MemberHealth voter, MemberHealth successor, string reason) =>
-        new($"Member {voter.Id} hands its vote to member {successor.Id}, because {reason}.") { Promoted = [successor.Id], Demoted = [voter.Id] };
+        new($"Member {voter.Id} hands its vote to member {successor.Id}, because {reason}.")
+        {
+            MembersToPromote = [successor.Id],
+            MembersToDemote = [voter.Id],
+        };
 }

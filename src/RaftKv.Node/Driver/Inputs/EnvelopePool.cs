@@ -31,7 +31,7 @@ public sealed class EnvelopePool
     public EnvelopePool(long bytesMax = 4 * 1024 * 1024, bool? poisons = null)
     {
         _pooledBytesMax = bytesMax;
-        _overwritesOnReturn = poisons ?? (AppContext.TryGetSwitch("RaftKv.Audit", out bool isOn) && isOn);
+        _overwritesOnReturn = poisons ?? (AppContext.TryGetSwitch("RaftKv.Audit", out bool isAuditEnabled) && isAuditEnabled);
     }
 
     /// <summary>Returns a buffer of at least the given size, or null if the size is too large to pool.</summary>
@@ -42,10 +42,10 @@ public sealed class EnvelopePool
         int sizeClass = (bytes - 1) / SizeClassBytes;
         lock (_lock)
         {
-            if (_freeBySizeClass[sizeClass] is { Count: > 0 } free)
+            if (_freeBySizeClass[sizeClass] is { Count: > 0 } freeBuffers)
             {
-                _pooledBytes -= free.Peek().Length;
-                return free.Pop();
+                _pooledBytes -= freeBuffers.Peek().Length;
+                return freeBuffers.Pop();
             }
         }
         return GC.AllocateUninitializedArray<byte>((sizeClass + 1) * SizeClassBytes);

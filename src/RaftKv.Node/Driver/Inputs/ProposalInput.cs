@@ -13,7 +13,7 @@ public abstract class ProposalInput : RequestInput
     /// <param name="pool">
     /// The pool for the copy's buffer, or null to allocate one. Pass a pool only if the state machine does not retain commands.
     /// </param>
-    protected ProposalInput(ReadOnlySpan<byte> payload, EnvelopePool? pool = null) => Copy(payload, pool);
+    protected ProposalInput(ReadOnlySpan<byte> payload, EnvelopePool? pool = null) => CopyPayload(payload, pool);
 
     /// <summary>Creates an instance without a command, for <see cref="Reset"/>.</summary>
     private protected ProposalInput()
@@ -25,18 +25,18 @@ public abstract class ProposalInput : RequestInput
     {
         Reset();
         (RequestId, SentTerm, WasForwardedTwice) = (0, Term.Zero, false);
-        Copy(payload, pool);
+        CopyPayload(payload, pool);
     }
 
     /// <summary>Drops the reference to the command.</summary>
     private protected void ClearEnvelope() => (Envelope, RentedBuffer) = (default, null);
 
-    private void Copy(ReadOnlySpan<byte> payload, EnvelopePool? pool)
+    private void CopyPayload(ReadOnlySpan<byte> payload, EnvelopePool? pool)
     {
         int length = CommandEnvelope.HeaderBytes + payload.Length;
-        byte[]? memory = pool?.Rent(length);
-        RentedBuffer = memory is null ? null : (pool!, memory);
-        Envelope = CommandEnvelope.CopyPayload(payload, memory ?? GC.AllocateUninitializedArray<byte>(length));
+        byte[]? rentedBuffer = pool?.Rent(length);
+        RentedBuffer = rentedBuffer is null ? null : (pool!, rentedBuffer);
+        Envelope = CommandEnvelope.CopyPayload(payload, rentedBuffer ?? GC.AllocateUninitializedArray<byte>(length));
     }
 
     /// <summary>The size of the command including its envelope.</summary>

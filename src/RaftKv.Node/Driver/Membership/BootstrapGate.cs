@@ -22,12 +22,12 @@ internal sealed class BootstrapGate
     // proxy may accept connections for a member that has never started.
     private const int LongWaitElectionTimeouts = 60;
 
-    private static readonly LogIndex FirstEntry = new(1);
+    private static readonly LogIndex FirstEntryIndex = new(1);
 
     private readonly DriverContext _context;
     private readonly Configuration _initialMembers;
-    private readonly SortedSet<NodeId> _awaitingResponse = [];
-    private readonly SortedSet<NodeId> _unreachable = [];
+    private readonly SortedSet<NodeId> _membersYetToRespond = [];
+    private readonly SortedSet<NodeId> _unreachableMembers = [];
     private readonly SortedSet<NodeId> _emptyMembers = [];
 
     // The members that have the group's data, each with an index that is committed there.
@@ -42,7 +42,7 @@ internal sealed class BootstrapGate
         _isDone = initialStatus.Last.Index != LogIndex.Zero || !_initialMembers.IsVoter(initialStatus.Self);
         if (_isDone)
             return;
-        _awaitingResponse.UnionWith(_initialMembers.Members().Where(member => member != initialStatus.Self));
+        _membersYetToRespond.UnionWith(_initialMembers.Members().Where(member => member != initialStatus.Self));
         UpdateRequiredIndex();
     }
 
@@ -54,7 +54,7 @@ internal sealed class BootstrapGate
     {
         if (_isDone)
             return;
-        _awaitingResponse.Remove(from);
+        _membersYetToRespond.Remove(from);
         if (announcement.Index == LogIndex.Zero && _initialMembers.IsVoter(from))
             _emptyMembers.Add(from);
         else
@@ -63,15 +63,15 @@ internal sealed class BootstrapGate
         if (announcement.Index == LogIndex.Zero)
             _membersWithData.Remove(from);
         else if (announcement.IsCommitted || !announcement.Configuration.Incarnations.IsEmpty)
-            MarkHasData(from, announcement.IsCommitted ? announcement.Index : FirstEntry);
+            MarkHasData(from, announcement.IsCommitted ? announcement.Index : FirstEntryIndex);
         UpdateRequiredIndex();
     }
 
     /// <summary>Records that a member is unreachable.</summary>
     public void MarkUnreachable(NodeId member)
     {
-        if (_awaitingResponse.Contains(member))
-            _unreachable.Add(member);
+        if (_membersYetToRespond.Contains(member))
+            _unreachableMembers.Add(member);
     }
 
     public void Tick()
@@ -84,12 +84,12 @@ internal sealed class BootstrapGate
         if (_isDone)
         {
             _membersWithData.Clear();
-            _awaitingResponse.Clear();
+            _membersYetToRespond.Clear();
         }
         UpdateRequiredIndex();
 
         // Keep announcing the empty log, so that members that start later learn that this member has no data.
-        bool shouldAnnounce = _blockingMembers.Length > 0 || (_membersWithData.Count > 0 && _context.State.Tick % options.ElectionTicks == 0);
+        bool shouldAnnounce = _blockingMembers.Length > 0 || (_membersWithData.Count > 0 && _context.State.CurrentTick % options.ElectionTicks == 0);
         if (!shouldAnnounce || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
             return;
         MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialMembers);
@@ -97,31 +97,33 @@ internal sealed class BootstrapGate
             _context.Transport.SendMembers(member, emptyLogAnnouncement);
     }
 
-    private bool HasWaited(int electionTimeouts) => _context.State.Tick >= electionTimeouts * _context.Options.ElectionTicks;
+    private bool HasWaited(int electionTimeouts) => _context.State.CurrentTick >= electionTimeouts * _context.Options.ElectionTicks;
 
     private bool IsAwaited(NodeId member) => !HasWaited(
         _context.Options.IsAwaitingResponse?.Invoke(member) == true
             ? LongWaitElectionTimeouts
-            : _unreachable.Contains(member) ? 0 : WaitElectionTimeouts);
+            : _unreachableMembers.Contains(member) ? 0 : WaitElectionTimeouts);
 
-    private void MarkHasData(NodeId member, LogIndex committed) =>
-        _membersWithData[member] = LogIndex.Max(_membersWithData.GetValueOrDefault(member), committed);
+    private void MarkHasData(NodeId member, LogIndex commitIndex) =>
+        _membersWithData[member] = LogIndex.Max(_membersWithData.GetValueOrDefault(member), commitIndex);
 
     private void UpdateRequiredIndex()
     {
         // Check who is awaited before collecting who has data. A handshake updates the two in the opposite order, so no member is missed.
-        _blockingMembers = [.. _awaitingResponse.Where(IsAwaited)];
+        _blockingMembers = [.. _membersYetToRespond.Where(IsAwaited)];
         foreach (NodeId memberWithData in _isDone ? [] : _context.Options.TakeMembersWithData?.Invoke() ?? [])
-            MarkHasData(memberWithData, FirstEntry);
-        LogIndex required = _membersWithData.Count > 0 ? _membersWithData.Values.Max() : _blockingMembers.Length > 0 ? FirstEntry : LogIndex.Zero;
-        if (required != _requiredIndex)
-            _context.Core.RequireLog(_requiredIndex = required);
+            MarkHasData(memberWithData, FirstEntryIndex);
+        LogIndex requiredIndex = _membersWithData.Count > 0
+            ? _membersWithData.Values.Max()
+            : _blockingMembers.Length > 0 ? FirstEntryIndex : LogIndex.Zero;
+        if (requiredIndex != _requiredIndex)
+            _context.Core.RequireLog(_requiredIndex = requiredIndex);
         BlockedReason = _membersWithData.Count > 0
             ? DescribeMembersWithData()
-            : _blockingMembers.Length > 0 && HasWaited(WaitElectionTimeouts) ? DescribeAwaited() : null;
+            : _blockingMembers.Length > 0 && HasWaited(WaitElectionTimeouts) ? DescribeAwaitedMembers() : null;
     }
 
-    private string DescribeAwaited() =>
+    private string DescribeAwaitedMembers() =>
         $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster yet, because one may exist at "
         + $"{MemberListFormatter.Format(_blockingMembers)}, where connections are accepted but get no response. "
         + $"It waits for up to {LongWaitElectionTimeouts} election timeouts.";
@@ -129,14 +131,14 @@ internal sealed class BootstrapGate
     private string DescribeMembersWithData()
     {
         string memberList = MemberListFormatter.Format(_membersWithData.Keys);
-        (string verb, string survivor) = _membersWithData.Count == 1 ? ("has", memberList) : ("have", "the one of them with the newest log");
+        (string verb, string survivorText) = _membersWithData.Count == 1 ? ("has", memberList) : ("have", "the one of them with the newest log");
         string message =
             $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster, because {memberList} "
             + $"{verb} one. It waits for a leader of that cluster. If that cluster has removed it, add it as a new member.";
         bool isQuorumLost = QuorumLossDiagnosis.IsLost(_initialMembers.Voters.Length, _initialMembers.Voters.Length - 1 - _emptyMembers.Count);
         return isQuorumLost || HasWaited(LongWaitElectionTimeouts)
             ? $"{message} If a quorum of the voters has lost its data permanently, no leader can be elected: "
-                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivor)}"
+                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText)}"
             : message;
     }
 }

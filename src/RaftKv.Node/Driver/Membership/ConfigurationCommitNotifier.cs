@@ -35,10 +35,10 @@ internal sealed class ConfigurationCommitNotifier
     }
 
     // Reports nothing for an empty configuration, which a node has while it waits to be added or readmitted.
-    private void Notify(LogIndex commit)
+    private void Notify(LogIndex commitIndex)
     {
-        Configuration committed = _core.ConfigurationAt(commit);
-        if (!committed.Voters.IsEmpty)
-            _onCommitted(committed);
+        Configuration committedConfiguration = _core.ConfigurationAt(commitIndex);
+        if (!committedConfiguration.Voters.IsEmpty)
+            _onCommitted(committedConfiguration);
     }
 }

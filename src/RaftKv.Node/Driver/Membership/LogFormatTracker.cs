@@ -15,33 +15,35 @@ namespace RaftKv.Node.Driver;
 internal sealed class LogFormatTracker
 {
     private readonly NodeId _self;
-    private readonly LogFormatRange _supported;
+    private readonly LogFormatRange _supportedFormats;
     private IReadOnlyDictionary<NodeId, LogFormatRange>? _peerFormats;
     private (LogIndex Index, LogFormat Format)? _pendingFormat;
 
     public LogFormatTracker(RaftStatus initialStatus, RaftCore core)
     {
-        (_self, _supported) = (initialStatus.Self, initialStatus.Formats);
-        Active = core.ConfigurationAt(initialStatus.Commit).Format;
-        if (initialStatus.Configuration.Format != Active)
+        (_self, _supportedFormats) = (initialStatus.Self, initialStatus.Formats);
+        ActiveFormat = core.ConfigurationAt(initialStatus.Commit).Format;
+        if (initialStatus.Configuration.Format != ActiveFormat)
             _pendingFormat = (initialStatus.ConfigurationIndex, initialStatus.Configuration.Format);
     }
 
     /// <summary>The format of the last configuration that is known to be committed. It never decreases.</summary>
-    public LogFormat Active { get; private set; }
+    public LogFormat ActiveFormat { get; private set; }
 
     /// <summary>The newest format that this build supports.</summary>
-    public LogFormat NewestSupported => _supported.Max;
+    public LogFormat NewestSupportedFormat => _supportedFormats.Max;
 
     /// <summary>Returns an error if this build does not support a configuration's format; otherwise null.</summary>
-    public RaftKvException? CheckSupported(Configuration configuration) => CheckSupported(configuration, _supported, _self);
+    public RaftKvException? CheckSupported(Configuration configuration) => CheckSupported(configuration, _supportedFormats, _self);
 
     /// <summary>Returns an error if the given range does not cover a configuration's format; otherwise null.</summary>
-    public static RaftKvException? CheckSupported(Configuration configuration, LogFormatRange supported, NodeId self)
+    public static RaftKvException? CheckSupported(Configuration configuration, LogFormatRange supportedFormats, NodeId self)
     {
         // A node that waits to be added does not know the format yet.
-        bool isKnown = !configuration.Voters.IsEmpty;
-        return isKnown && !supported.Covers(configuration.Format) ? StopReasons.FormatNotSupported(self, configuration.Format, supported) : null;
+        bool isConfigurationKnown = !configuration.Voters.IsEmpty;
+        return isConfigurationKnown && !supportedFormats.Covers(configuration.Format)
+            ? StopReasons.FormatNotSupported(self, configuration.Format, supportedFormats)
+            : null;
     }
 
     /// <summary>Called when a new configuration takes effect.</summary>
@@ -50,7 +52,7 @@ internal sealed class LogFormatTracker
         // Later configurations repeat the raised format, so keep the index of the first. If that entry is overwritten, the core first reports a
         // change back to the configuration before it.
         LogFormat format = changed.Configuration.Format;
-        if (format == Active)
+        if (format == ActiveFormat)
             _pendingFormat = null;
         else if (_pendingFormat?.Format != format)
             _pendingFormat = (changed.Index, format);
@@ -59,19 +61,19 @@ internal sealed class LogFormatTracker
     /// <summary>Passes the peers' supported formats to the core when they change.</summary>
     public void Tick(RaftCore core, ITransport transport)
     {
-        IReadOnlyDictionary<NodeId, LogFormatRange> supported = transport.PeerFormats;
-        if (ReferenceEquals(supported, _peerFormats))
+        IReadOnlyDictionary<NodeId, LogFormatRange> peerFormats = transport.PeerFormats;
+        if (ReferenceEquals(peerFormats, _peerFormats))
             return;
-        _peerFormats = supported;
-        core.PeersSpeak(supported);
+        _peerFormats = peerFormats;
+        core.PeersSpeak(peerFormats);
     }
 
     /// <summary>Activates a pending format once its entry is committed.</summary>
-    public void ActivateIfCommitted(LogIndex commit, INodeObserver observer)
+    public void ActivateIfCommitted(LogIndex commitIndex, INodeObserver observer)
     {
-        if (_pendingFormat is not { } next || commit < next.Index)
+        if (_pendingFormat is not { } pendingFormat || commitIndex < pendingFormat.Index)
             return;
-        (Active, _pendingFormat) = (next.Format, null);
-        observer.FormatActivated(next.Format, next.Index);
+        (ActiveFormat, _pendingFormat) = (pendingFormat.Format, null);
+        observer.FormatActivated(pendingFormat.Format, pendingFormat.Index);
     }
 }

@@ -30,12 +30,12 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     private LogIndex _configurationIndex = initialStatus.ConfigurationIndex;
 
     // The last entry known to be committed at which this member belonged to the group; null when there is none.
-    private LogIndex? _admittedAt = context.Options.AdmittedAt;
-    private (LogIndex Commit, LogIndex Index, Role Role) _lastState;
+    private LogIndex? _admittedAtIndex = context.Options.AdmittedAt;
+    private (LogIndex Commit, LogIndex Index, Role Role) _lastCheckedRaftState;
     private bool _hasReportedNotAdmitted;
 
     /// <summary>The group's log format.</summary>
-    public LogFormatTracker Formats { get; } = new(initialStatus, context.Core);
+    public LogFormatTracker FormatTracker { get; } = new(initialStatus, context.Core);
 
     /// <summary>Decides whether this member may bootstrap the group.</summary>
     public BootstrapGate BootstrapGate { get; } = new(context, initialStatus);
@@ -50,26 +50,26 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     public LogIndex ConfigurationIndex => _configurationIndex;
 
     /// <summary>The number of pending change requests.</summary>
-    public int PendingCount => _requests.Count;
+    public int PendingRequestCount => _requests.Count;
 
     /// <summary>Whether the local configuration records this member with the given incarnation.</summary>
     public bool IsIncarnationRecorded(long incarnation) => incarnation != 0 && Configuration.IncarnationOf(_options.Self) == incarnation;
 
     /// <summary>Whether the current configuration is known to be committed.</summary>
-    public bool IsCommitted(LogIndex commit) => commit >= _configurationIndex;
+    public bool IsConfigurationCommitted(LogIndex commitIndex) => commitIndex >= _configurationIndex;
 
     /// <summary>Called when a new configuration takes effect.</summary>
     public void OnConfigurationChanged(ConfigurationChanged changed)
     {
         (_configurationIndex, Configuration) = (changed.Index, changed.Configuration);
-        Formats.OnConfigurationChanged(changed);
+        FormatTracker.OnConfigurationChanged(changed);
         _commitNotifier.OnConfigurationChanged(changed);
     }
 
     /// <summary>Reports a newly committed format or configuration.</summary>
     public void ReportCommitted()
     {
-        Formats.ActivateIfCommitted(context.Core.Commit, context.Observer);
+        FormatTracker.ActivateIfCommitted(context.Core.Commit, context.Observer);
         _commitNotifier.NotifyIfCommitted();
     }
 
@@ -82,7 +82,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         }
         _requests.Add(request, nowTick);
         _pendingChanges.Add(request);
-        _lastState = default;
+        _lastCheckedRaftState = default;
     }
 
     /// <summary>
@@ -91,24 +91,24 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     public bool AdvanceRequests(RaftCore core)
     {
         (LogIndex, LogIndex, Role) state = (core.Commit, _configurationIndex, core.Role);
-        if (state == _lastState)
+        if (state == _lastCheckedRaftState)
             return false;
-        _lastState = state;
+        _lastCheckedRaftState = state;
         if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit).IsMember(_options.Self))
-            _admittedAt = core.Commit;
+            _admittedAtIndex = core.Commit;
         foreach (MembershipInput request in _pendingChanges)
-            Advance(request, core);
+            AdvanceRequest(request, core);
         _pendingChanges.RemoveAll(static request => request.IsCompleted);
         return true;
     }
 
     /// <summary>Whether the current configuration is committed and removes this member.</summary>
-    public bool IsRemoved(LogIndex commit) =>
-        IsCommitted(commit) && IsRemovedBy(_configurationIndex, Configuration);
+    public bool IsRemoved(LogIndex commitIndex) =>
+        IsConfigurationCommitted(commitIndex) && IsRemovedBy(_configurationIndex, Configuration);
 
     /// <summary>Whether the configuration committed at an index removes this member, which was admitted earlier.</summary>
-    public bool IsRemovedBy(LogIndex index, Configuration committed) =>
-        _options.Voters == 0 && _admittedAt is { } admitted && index > admitted && !committed.IsMember(_options.Self);
+    public bool IsRemovedBy(LogIndex index, Configuration committedConfiguration) =>
+        _options.Voters == 0 && _admittedAtIndex is { } admittedAtIndex && index > admittedAtIndex && !committedConfiguration.IsMember(_options.Self);
 
     /// <summary>
     /// Handles another node's membership notice. Returns true if it proves that this member was removed, and completes the requests that this
@@ -139,7 +139,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     public bool ShouldReportNotAdmitted(MemberNotice announcement)
     {
         bool shouldReport = _options.Voters == 0
-            && !_hasReportedNotAdmitted && _admittedAt is null && Configuration.IsMember(_options.Self) && announcement.Excludes(_options.Self);
+            && !_hasReportedNotAdmitted && _admittedAtIndex is null && Configuration.IsMember(_options.Self) && announcement.Excludes(_options.Self);
         _hasReportedNotAdmitted |= shouldReport;
         return shouldReport;
     }
@@ -159,10 +159,11 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
             Fail(request, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
         }
         _pendingChanges.RemoveAll(static request => request.IsCompleted);
-        // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change _lastState.
+        // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change
+        // _lastCheckedRaftState.
         if (_pendingChanges.Count > 0)
-            _lastState = default;
-        SendAnnouncements(nowTick, core.Leader, IsCommitted(core.Commit), transport);
+            _lastCheckedRaftState = default;
+        SendAnnouncements(nowTick, core.Leader, IsConfigurationCommitted(core.Commit), transport);
     }
 
     /// <summary>Queries the members if there is no leader, and sends the configuration to nodes whose view is outdated.</summary>
@@ -194,13 +195,13 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     }
 
     private bool IsInEffect(MembershipInput request, RaftCore core) =>
-        IsCommitted(core.Commit) && request.Change.IsInEffect(Configuration, initialStatus.Formats.Max);
+        IsConfigurationCommitted(core.Commit) && request.Change.IsInEffect(Configuration, initialStatus.Formats.Max);
 
-    private void Advance(MembershipInput request, RaftCore core)
+    private void AdvanceRequest(MembershipInput request, RaftCore core)
     {
         if (request.Change.IsInEffect(Configuration, initialStatus.Formats.Max))
         {
-            if (IsCommitted(core.Commit))
+            if (IsConfigurationCommitted(core.Commit))
                 Succeed(request);
         }
         else if (core.Role == Role.Leader)
@@ -241,7 +242,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     // A change waits until the previous one has finished, and is then checked against the resulting voters.
     private bool IsAllowed(MembershipInput request, RaftCore core)
     {
-        if (!IsCommitted(core.Commit) || Configuration.IsJoint || !ReferenceEquals(Configuration, core.Status.Configuration))
+        if (!IsConfigurationCommitted(core.Commit) || Configuration.IsJoint || !ReferenceEquals(Configuration, core.Status.Configuration))
         {
             request.QuorumCheckStart = null;
             return false;
@@ -256,13 +257,13 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     // Describes the member that prevents activating this build's newest format, or returns null if none does.
     private static string? DescribeUnsupportedFormat(RaftStatus status)
     {
-        LogFormat newest = status.Formats.Max;
+        LogFormat newestFormat = status.Formats.Max;
         foreach (PeerStatus peer in status.Peers)
         {
             if (peer.Formats is not { } formats)
-                return $"Member {peer.Peer} is not connected, so its support for log format {newest} is unknown.";
-            if (!formats.Covers(newest))
-                return $"Member {peer.Peer} supports log format {formats}, not {newest}.";
+                return $"Member {peer.Peer} is not connected, so its support for log format {newestFormat} is unknown.";
+            if (!formats.Covers(newestFormat))
+                return $"Member {peer.Peer} supports log format {formats}, not {newestFormat}.";
         }
         return null;
     }

@@ -32,30 +32,31 @@ internal sealed class QuorumGuard(DriverContext context)
             return true;
         }
         context.Core.Wake();
-        (long startTick, LogIndex commit) = request.QuorumCheckStart ??= (context.State.Tick, context.Core.Commit);
-        long waitedTicks = context.State.Tick - startTick;
+        (long startTick, LogIndex startCommitIndex) = request.QuorumCheckStart ??= (context.State.CurrentTick, context.Core.Commit);
+        long waitedTicks = context.State.CurrentTick - startTick;
         PeerStatus[] voters = [.. context.Core.Status.Peers.Where(peer => members.IsVoter(peer.Peer))];
-        NodeId[] missing =
-            [.. voters.Where(peer => !peer.HasAnswered || peer.SilentTicks >= waitedTicks || peer.Match < commit).Select(peer => peer.Peer)];
-        if (HasMajority(nextMembers, members, missing))
+        NodeId[] unconfirmedVoters =
+            [.. voters.Where(peer => !peer.HasAnswered || peer.SilentTicks >= waitedTicks || peer.Match < startCommitIndex)
+                .Select(peer => peer.Peer)];
+        if (HasMajority(nextMembers, members, unconfirmedVoters))
             return true;
-        NodeId[] lost = waitedTicks >= _timeoutTicks
-            ? missing
+        NodeId[] unavailableVoters = waitedTicks >= _timeoutTicks
+            ? unconfirmedVoters
             : [.. voters.Where(peer => peer.SilentTicks >= _timeoutTicks).Select(peer => peer.Peer)];
-        if (!HasMajority(nextMembers, members, lost))
+        if (!HasMajority(nextMembers, members, unavailableVoters))
         {
             refusal = CreateError(
                 RaftKvError.UnhealthyCluster,
-                $"Refused in an unhealthy cluster: with {MemberListFormatter.Format(lost)} unreachable or lagging, the voters after this change "
-                + $"({string.Join(", ", nextMembers.Voters.ToArray())}) would have no quorum. Start or remove those members first, or force the "
-                + "change.");
+                $"Refused in an unhealthy cluster: with {MemberListFormatter.Format(unavailableVoters)} unreachable or lagging, "
+                + $"the voters after this change ({string.Join(", ", nextMembers.Voters.ToArray())}) would have no quorum. "
+                + "Start or remove those members first, or force the change.");
         }
         return false;
     }
 
     // A new witness votes immediately, but cannot respond before it is a member. It is assumed to start if all other voters respond.
-    private static bool HasMajority(Configuration nextMembers, Configuration members, NodeId[] missing) => missing.Length == 0
-        || 2 * nextMembers.Voters.ToArray().Count(voter => members.IsVoter(voter) && !missing.Contains(voter)) > nextMembers.Voters.Length;
+    private static bool HasMajority(Configuration nextMembers, Configuration members, NodeId[] unconfirmedVoters) => unconfirmedVoters.Length == 0
+        || 2 * nextMembers.Voters.ToArray().Count(voter => members.IsVoter(voter) && !unconfirmedVoters.Contains(voter)) > nextMembers.Voters.Length;
 
     // As in etcd, a learner counts as caught up when it has 90% of the log.
     private RaftKvException? CheckCaughtUp(NodeId learner)

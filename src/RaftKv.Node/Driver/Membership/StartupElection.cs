@@ -21,8 +21,8 @@ internal sealed class StartupElection(DriverContext context, Term startTerm)
             return;
         RaftStatus status = context.Core.Status;
         // A bootstrap raises the term to that of its entry. Any other new term means that an election has begun.
-        bool hasElection = context.Core.Term > startTerm && context.Core.Term > status.Last.Term;
-        _isDone = hasElection || status.Leader != NodeId.None || _connectedTicks >= context.Options.ElectionTicks;
+        bool hasElectionBegun = context.Core.Term > startTerm && context.Core.Term > status.Last.Term;
+        _isDone = hasElectionBegun || status.Leader != NodeId.None || _connectedTicks >= context.Options.ElectionTicks;
         NodeId[] voters = [.. status.Configuration.Members().Where(status.Configuration.IsVoter).Order()];
         int rank = Array.IndexOf(voters, status.Self);
         if (_isDone || rank < 0 || !voters.All(voter => voter == status.Self || context.Transport.PeerFormats.ContainsKey(voter)))

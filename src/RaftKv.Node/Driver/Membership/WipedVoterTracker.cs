@@ -7,30 +7,30 @@ namespace RaftKv.Node.Driver;
 /// <summary>Tracks voters that once had data and now report an empty log. A surviving member uses this to detect that the quorum is lost.</summary>
 internal sealed class WipedVoterTracker
 {
-    private readonly SortedSet<NodeId> _wiped = [];
+    private readonly SortedSet<NodeId> _wipedVoters = [];
 
     /// <summary>Handles another node's membership notice.</summary>
     public void OnAnnouncement(NodeId from, MemberNotice announcement, Configuration members)
     {
         if (announcement.Index == LogIndex.Zero && members.IncarnationOf(from) != 0)
-            _wiped.Add(from);
+            _wipedVoters.Add(from);
         else
-            _wiped.Remove(from);
+            _wipedVoters.Remove(from);
     }
 
     /// <summary>Called while there is a leader, which will readmit those voters.</summary>
-    public void Clear() => _wiped.Clear();
+    public void Clear() => _wipedVoters.Clear();
 
     /// <summary>Returns a description of the quorum loss and its remedy, or null if a quorum remains.</summary>
     public string? DescribeQuorumLoss(Configuration members)
     {
-        if (_wiped.Count == 0)
+        if (_wipedVoters.Count == 0)
             return null;
-        NodeId[] survivors = [.. members.Voters.ToArray().Where(voter => !_wiped.Contains(voter))];
-        string survivor = survivors is [var only] ? $"member {only}" : "the survivor with the newest log";
+        NodeId[] survivors = [.. members.Voters.ToArray().Where(voter => !_wipedVoters.Contains(voter))];
+        string survivorText = survivors is [var soleSurvivor] ? $"member {soleSurvivor}" : "the survivor with the newest log";
         return !QuorumLossDiagnosis.IsLost(members.Voters.Length, survivors.Length)
             ? null
-            : $"The data of {MemberListFormatter.Format(_wiped)} is gone, so there is no quorum. Restore that data, or "
-                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivor)}";
+            : $"The data of {MemberListFormatter.Format(_wipedVoters)} is gone, so there is no quorum. Restore that data, or "
+                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText)}";
     }
 }

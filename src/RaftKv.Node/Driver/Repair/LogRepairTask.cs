@@ -31,15 +31,15 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     private readonly SortedSet<NodeId> _peersWithoutEntries = [];
     private readonly SortedList<NodeId, (long Since, long ReceivedAt)> _peersWithLostLogs = [];
     private GroupDamage _damage = context.Options.Damage;
-    private long _requestedAt = -RetryTicks;
+    private long _lastRequestTick = -RetryTicks;
     private long _lastProgressTick;
     private int _peerIndex;
     private bool _isWriting;
-    private bool _hasTriedRelease;
+    private bool _hasTriedLogRelease;
 
     public override RaftKvException RequestError => StopReasons.Repairing();
 
-    protected override void Advance()
+    protected override void AdvanceRepair()
     {
         if (_isWriting || IsFinished)
             return;
@@ -54,9 +54,9 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         else if (IsIrreparable && HasStableLeader)
         {
             _isWriting = true;
-            context.Log.BeginAnew(_options.MachineDurable);
+            context.LogSink.BeginAnew(_options.MachineDurable);
         }
-        else if (NowTick - _requestedAt >= RetryTicks)
+        else if (NowTick - _lastRequestTick >= RetryTicks)
         {
             RequestEntries(useNextPeer: true);
         }
@@ -67,15 +67,15 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         switch (notice)
         {
             case RepairAsk request:
-                context.Log.Serve(from, request);
+                context.LogSink.Serve(from, request);
                 break;
             case RepairAnswer response when !_isWriting && !IsFinished && _damage.Holes.Count > 0 && response.Hole == _damage.Holes[0]:
                 HandleResponse(from, response);
                 break;
             case RepairWait:
-                bool stillWaits = _peersWithLostLogs.TryGetValue(from, out (long Since, long ReceivedAt) known)
-                    && NowTick - known.ReceivedAt <= 2 * RetryTicks;
-                _peersWithLostLogs[from] = (stillWaits ? known.Since : NowTick, NowTick);
+                bool isPeerStillWaiting = _peersWithLostLogs.TryGetValue(from, out (long Since, long ReceivedAt) lossReportTicks)
+                    && NowTick - lossReportTicks.ReceivedAt <= 2 * RetryTicks;
+                _peersWithLostLogs[from] = (isPeerStillWaiting ? lossReportTicks.Since : NowTick, NowTick);
                 break;
             default:
                 break;
@@ -95,22 +95,22 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
 
     public override bool Handle(NodeInput input)
     {
-        if (input is not RepairDoneInput done)
+        if (input is not RepairDoneInput repairDone)
             return false;
-        OnWritten(done.Damage);
+        OnWritten(repairDone.Damage);
         return true;
     }
 
-    private void OnWritten(GroupDamage remaining)
+    private void OnWritten(GroupDamage remainingDamage)
     {
         _isWriting = false;
-        if (!remaining.Holes.SequenceEqual(_damage.Holes))
+        if (!remainingDamage.Holes.SequenceEqual(_damage.Holes))
         {
             _lastProgressTick = NowTick;
             _peersWithoutEntries.Clear();
         }
-        _damage = remaining;
-        IsFinished = remaining.IsNone;
+        _damage = remainingDamage;
+        IsFinished = remainingDamage.IsNone;
         if (IsFinished)
             context.Observer.LogMended();
         else
@@ -125,7 +125,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
 
     private void RequestEntries(bool useNextPeer)
     {
-        _requestedAt = NowTick;
+        _lastRequestTick = NowTick;
         if (_damage.IsDoubtful)
         {
             AnnounceLogLoss();
@@ -142,14 +142,15 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     {
         foreach (NodeId peer in _peers)
             context.Transport.SendRepair(peer, new RepairWait(_options.Group));
-        List<NodeId> lost = [_options.Self];
-        foreach ((NodeId node, (long since, long lastContact)) in _peersWithLostLogs)
+        List<NodeId> membersWithLostLogs = [_options.Self];
+        foreach ((NodeId node, (long firstReportTick, long lastContactTick)) in _peersWithLostLogs)
         {
             // Count a peer's log as lost only if the peer keeps reporting the loss. A single notice may be a delayed one from before its repair.
-            if (NowTick - lastContact <= 2 * RetryTicks && lastContact - since >= StableLeaderElectionTimeouts * _options.ElectionTicks)
-                lost.Add(node);
+            if (NowTick - lastContactTick <= 2 * RetryTicks
+                && lastContactTick - firstReportTick >= StableLeaderElectionTimeouts * _options.ElectionTicks)
+                membersWithLostLogs.Add(node);
         }
-        if (!EntryRepair.HasQuorumWithout(configuration, lost))
+        if (!EntryRepair.HasQuorumWithout(configuration, membersWithLostLogs))
             StopReason = StopReasons.IrreparableLog(_damage.Places);
     }
 
@@ -159,14 +160,14 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         if (!entries.IsEmpty && AreEntriesValid(response.Hole, entries))
         {
             _isWriting = true;
-            context.Log.Mend(configuration.IsWitness(_options.Self) ? WithoutPayloads(entries) : response.Entries);
+            context.LogSink.Mend(configuration.IsWitness(_options.Self) ? WithoutPayloads(entries) : response.Entries);
             return;
         }
         _peersWithoutEntries.Add(from);
-        if (_peersWithoutEntries.Count == _peers.Length && !_hasTriedRelease)
+        if (_peersWithoutEntries.Count == _peers.Length && !_hasTriedLogRelease)
         {
-            (_hasTriedRelease, _isWriting) = (true, true);
-            context.Log.ReleaseDamage(_options.MachineDurable);
+            (_hasTriedLogRelease, _isWriting) = (true, true);
+            context.LogSink.ReleaseDamage(_options.MachineDurable);
         }
         else if (_peers[_peerIndex] == from && _peersWithoutEntries.Count < _peers.Length)
         {
@@ -176,28 +177,28 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
 
     private static bool AreEntriesValid(LogHole hole, ReadOnlySpan<Entry> entries)
     {
-        LogPosition previous = new(Term.Zero, hole.First.Previous);
+        LogPosition previousPosition = new(Term.Zero, hole.First.Previous);
         foreach (Entry entry in entries)
         {
             bool isLast = entry.Index == hole.Anchor.Index;
-            if (entry.Index != previous.Index.Next || entry.Index > hole.Last || entry.Term < previous.Term
+            if (entry.Index != previousPosition.Index.Next || entry.Index > hole.Last || entry.Term < previousPosition.Term
                 || entry.Term > hole.Anchor.Term || (isLast && entry.Term != hole.Anchor.Term))
             {
                 return false;
             }
-            previous = entry.Position;
+            previousPosition = entry.Position;
         }
         return true;
     }
 
     private static Entry[] WithoutPayloads(ReadOnlySpan<Entry> entries)
     {
-        Entry[] stripped = entries.ToArray();
-        for (int i = 0; i < stripped.Length; i++)
+        Entry[] strippedEntries = entries.ToArray();
+        for (int i = 0; i < strippedEntries.Length; i++)
         {
-            if (stripped[i].Kind == EntryKind.Command)
-                stripped[i] = new Entry(stripped[i].Position, EntryKind.Command, default);
+            if (strippedEntries[i].Kind == EntryKind.Command)
+                strippedEntries[i] = new Entry(strippedEntries[i].Position, EntryKind.Command, default);
         }
-        return stripped;
+        return strippedEntries;
     }
 }

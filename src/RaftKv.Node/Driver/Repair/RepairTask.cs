@@ -9,7 +9,7 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal abstract class RepairTask(int electionTicks, NodeId leader)
 {
-    private readonly SortedDictionary<NodeId, long> _lastContact = [];
+    private readonly SortedDictionary<NodeId, long> _lastContactTickByPeer = [];
 
     /// <summary>Whether the task has finished.</summary>
     public bool IsFinished { get; protected set; }
@@ -31,17 +31,17 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
         NowTick++;
         if (NowTick - Leader.ReceivedAt > electionTicks)
             Leader = default;
-        Advance();
+        AdvanceRepair();
     }
 
     /// <summary>Notes the sender of a Raft message, and whether it is a leader.</summary>
     public void ObserveRaftMessage(Message message)
     {
-        _lastContact[message.From] = NowTick;
+        _lastContactTickByPeer[message.From] = NowTick;
         if (message is not (AppendRequest or Heartbeat or SnapshotOffer) || message.Term < Leader.Term)
             return;
-        bool isNew = message.From != Leader.Node || message.Term != Leader.Term;
-        Leader = (message.From, message.Term, isNew ? NowTick : Leader.Since, NowTick);
+        bool isNewLeader = message.From != Leader.Node || message.Term != Leader.Term;
+        Leader = (message.From, message.Term, isNewLeader ? NowTick : Leader.Since, NowTick);
     }
 
     /// <summary>Handles another member's log repair message.</summary>
@@ -60,8 +60,9 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
     }
 
     /// <summary>Whether a member has sent a message recently, and so is likely to respond. A candidate keeps sending vote requests.</summary>
-    protected bool HasRecentContact(NodeId node) => _lastContact.TryGetValue(node, out long at) && NowTick - at <= 2 * electionTicks;
+    protected bool HasRecentContact(NodeId node) =>
+        _lastContactTickByPeer.TryGetValue(node, out long lastContactTick) && NowTick - lastContactTick <= 2 * electionTicks;
 
     /// <summary>Advances the task as far as is possible now.</summary>
-    protected abstract void Advance();
+    protected abstract void AdvanceRepair();
 }

@@ -25,11 +25,11 @@ internal sealed class StateRebuildTask : RepairTask
     private bool _knowsMembers;
     private LogIndex _configurationIndex;
     private NodeId[] _snapshotSources;
-    private long _fetchNumber;
-    private int _attempts;
+    private long _fetchId;
+    private int _fetchAttemptCount;
     private int _sourceIndex;
     private int _backoffTicks = BackoffTicksMin;
-    private LogPosition _minPosition;
+    private LogPosition _snapshotPositionMin;
     private LogPosition _snapshotPosition;
     private Configuration _snapshotConfiguration = Configuration.Empty;
     private bool _hasBegun;
@@ -45,10 +45,10 @@ internal sealed class StateRebuildTask : RepairTask
     public StateRebuildTask(DriverContext context, MembershipManager membership, long lastFetchNumber)
         : base(context.Options.ElectionTicks, context.Core.Leader)
     {
-        (_context, _options, _fetchNumber) = (context, context.Options, lastFetchNumber);
-        (_membership, _isConfigurationCommitted) = (membership, membership.IsCommitted(context.Core.Commit));
+        (_context, _options, _fetchId) = (context, context.Options, lastFetchNumber);
+        (_membership, _isConfigurationCommitted) = (membership, membership.IsConfigurationCommitted(context.Core.Commit));
         _knowsMembers = membership.Configuration.Members().Length > 0;
-        (_configurationIndex, _snapshotSources) = (membership.ConfigurationIndex, SourcesIn(membership.Configuration));
+        (_configurationIndex, _snapshotSources) = (membership.ConfigurationIndex, SnapshotSourcesIn(membership.Configuration));
     }
 
     public override RaftKvException RequestError => StopReasons.Rebuilding();
@@ -59,14 +59,14 @@ internal sealed class StateRebuildTask : RepairTask
         if (_hasBegun)
             return;
         _hasBegun = true;
-        _context.Log.Distrust();
+        _context.LogSink.Distrust();
     }
 
     // Only the state is untrusted, so the log can still serve other members' repairs.
     public override void OnPeerMessage(NodeId from, RepairNotice notice)
     {
         if (notice is RepairAsk request && !_isInstalling)
-            _context.Log.Serve(from, request);
+            _context.LogSink.Serve(from, request);
     }
 
     public override void OnPeerMessage(NodeId from, MemberNotice notice)
@@ -81,20 +81,20 @@ internal sealed class StateRebuildTask : RepairTask
     {
         switch (input)
         {
-            case StateDistrustedInput distrusted:
-                _minPosition = distrusted.LogBase;
+            case StateDistrustedInput distrustedInput:
+                _snapshotPositionMin = distrustedInput.LogBase;
                 _nextFetchTick = NowTick + _options.ElectionTicks;
                 FetchIfDue();
                 return true;
             case StateInput state:
-                if (state.Fetch == _fetchNumber && _isFetching)
+                if (state.Fetch == _fetchId && _isFetching)
                     Handle(state);
                 return true;
             case InstallBegunInput:
-                _context.Machine.Install(_snapshotPosition, _snapshotConfiguration.Format, hasState: true);
+                _context.ApplySink.Install(_snapshotPosition, _snapshotConfiguration.Format, hasState: true);
                 return true;
             case MachineInstalledInput:
-                _context.Log.EndInstall();
+                _context.LogSink.EndInstall();
                 return true;
             case InstallEndedInput:
                 (IsFinished, _isInstalling) = (true, false);
@@ -113,7 +113,7 @@ internal sealed class StateRebuildTask : RepairTask
     }
 
     // The first tick starts the rebuild if nothing else has.
-    protected override void Advance()
+    protected override void AdvanceRepair()
     {
         Begin();
         FetchIfDue();
@@ -123,13 +123,13 @@ internal sealed class StateRebuildTask : RepairTask
     // Takes new snapshot sources from a notice. The local log does not advance during a rebuild, and all members that it lists may be replaced.
     private void UpdateSources(MemberNotice notice)
     {
-        if (SourcesIn(notice.Configuration) is not { Length: > 0 } sources)
+        if (SnapshotSourcesIn(notice.Configuration) is not { Length: > 0 } sources)
             return;
         (_knowsMembers, _configurationIndex, _snapshotSources) = (true, notice.Index, sources);
         _options.MembersChanged?.Invoke(notice.Configuration);
     }
 
-    private NodeId[] SourcesIn(Configuration members) =>
+    private NodeId[] SnapshotSourcesIn(Configuration members) =>
         [.. members.Members().Where(member => member != _options.Self && !members.IsWitness(member))];
 
     private void Handle(StateInput state)
@@ -137,22 +137,22 @@ internal sealed class StateRebuildTask : RepairTask
         switch (state)
         {
             // Detect a removal before installing: afterwards, the member would no longer know that it had ever belonged to the group.
-            case StateFetchedInput { Description: var fetched }
-                when _membership.IsRemovedBy(fetched.Position.Index, fetched.Configuration):
+            case StateFetchedInput { Description: var fetchedSnapshot }
+                when _membership.IsRemovedBy(fetchedSnapshot.Position.Index, fetchedSnapshot.Configuration):
                 StopReason = StopReasons.Removed(_options.Self);
                 break;
             // The snapshot must reach the log's base, so that the log can continue after it without a gap.
-            case StateFetchedInput fetched when fetched.Description.Position.Index >= _minPosition.Index:
+            case StateFetchedInput fetchedSnapshot when fetchedSnapshot.Description.Position.Index >= _snapshotPositionMin.Index:
                 _isFetching = false;
                 _isInstalling = true;
-                (_snapshotPosition, _snapshotConfiguration) = (fetched.Description.Position, fetched.Description.Configuration);
-                _context.Log.BeginInstall(_snapshotPosition, _snapshotConfiguration);
+                (_snapshotPosition, _snapshotConfiguration) = (fetchedSnapshot.Description.Position, fetchedSnapshot.Description.Configuration);
+                _context.LogSink.BeginInstall(_snapshotPosition, _snapshotConfiguration);
                 break;
             case StateFetchedInput:
                 OnFetchFailed("the state is older than the first entry of the log");
                 break;
-            case StateFailedInput failed:
-                OnFetchFailed(failed.Reason);
+            case StateFailedInput fetchFailure:
+                OnFetchFailed(fetchFailure.Reason);
                 break;
             default:
                 break;
@@ -169,12 +169,12 @@ internal sealed class StateRebuildTask : RepairTask
                 return;
             _snapshotSources = [Leader.Node];
         }
-        bool canFetchNow = _attempts == 0 && (_snapshotSources.Length == 0 || Leader.Node != NodeId.None);
-        if (_nextFetchTick is { } at && (NowTick >= at || canFetchNow))
-            Fetch();
+        bool canFetchNow = _fetchAttemptCount == 0 && (_snapshotSources.Length == 0 || Leader.Node != NodeId.None);
+        if (_nextFetchTick is { } nextFetchTick && (NowTick >= nextFetchTick || canFetchNow))
+            FetchSnapshot();
     }
 
-    private void Fetch()
+    private void FetchSnapshot()
     {
         _nextFetchTick = null;
         if (_snapshotSources.Length == 0)
@@ -183,11 +183,11 @@ internal sealed class StateRebuildTask : RepairTask
             return;
         }
         NodeId source = NextSource();
-        _attempts++;
-        if (_context.Machine.Receive(++_fetchNumber) is { } sink)
+        _fetchAttemptCount++;
+        if (_context.ApplySink.Receive(++_fetchId) is { } sink)
         {
             _isFetching = true;
-            _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(source, _minPosition, WithoutState: false), sink);
+            _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(source, _snapshotPositionMin, WithoutState: false), sink);
         }
         else
         {
@@ -199,14 +199,14 @@ internal sealed class StateRebuildTask : RepairTask
     // help. An unreachable member can stall a fetch for long, so two of three attempts prefer recently seen members.
     private NodeId NextSource()
     {
-        if (_attempts % 2 == 0 && Leader.Node != NodeId.None)
+        if (_fetchAttemptCount % 2 == 0 && Leader.Node != NodeId.None)
             return Leader.Node;
-        bool allowsAnySource = _attempts % 3 == 2 || !_snapshotSources.Any(HasRecentContact);
-        NodeId next;
+        bool allowsAnySource = _fetchAttemptCount % 3 == 2 || !_snapshotSources.Any(HasRecentContact);
+        NodeId nextSource;
         do
-            next = _snapshotSources[_sourceIndex++ % _snapshotSources.Length];
-        while (!allowsAnySource && !HasRecentContact(next));
-        return next;
+            nextSource = _snapshotSources[_sourceIndex++ % _snapshotSources.Length];
+        while (!allowsAnySource && !HasRecentContact(nextSource));
+        return nextSource;
     }
 
     private void OnFetchFailed(string reason)

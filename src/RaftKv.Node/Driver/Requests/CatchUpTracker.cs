@@ -53,23 +53,23 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
         LeaderlessTicks = _state.Role == Role.Leader || _state.IsQuiesced ? 0 : LeaderlessTicks + 1;
         if (HasLostLeader)
             (IsCaughtUp, _targetIndex) = (false, null);
-        if (_state.Tick % IntervalTicks != 0)
+        if (_state.CurrentTick % IntervalTicks != 0)
             return;
-        IsCaughtUp &= _state.Applied >= _requiredIndex;
+        IsCaughtUp &= _state.AppliedIndex >= _requiredIndex;
         _requiredIndex = LogIndex.Max(_leaderCommit, context.Core.Commit);
     }
 
     /// <summary>Checks whether the state machine has reached the leader's read index, and requests one if needed.</summary>
-    public void Advance()
+    public void CheckCaughtUp()
     {
         if (IsCaughtUp)
             return;
         if (_targetIndex is null && _requestId is null && _state.Leader != NodeId.None && !HasLostLeader)
             RequestReadIndex();
-        if (_targetIndex is not { } target || _state.Applied < target)
+        if (_targetIndex is not { } targetIndex || _state.AppliedIndex < targetIndex)
             return;
         // If catching up took long, the leader has advanced since, so another round is needed.
-        (IsCaughtUp, _targetIndex) = (_state.Tick - _requestTick <= IntervalTicks, null);
+        (IsCaughtUp, _targetIndex) = (_state.CurrentTick - _requestTick <= IntervalTicks, null);
     }
 
     private int IntervalTicks => Math.Max(context.Options.RequestTicks, context.Options.ElectionTicks);
@@ -79,12 +79,12 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     {
         if (_state.Role == Role.Leader)
         {
-            (_requestTick, _targetIndex) = (_state.Tick, context.Core.Commit);
+            (_requestTick, _targetIndex) = (_state.CurrentTick, context.Core.Commit);
             return;
         }
-        if (_requestTick == _state.Tick)
+        if (_requestTick == _state.CurrentTick)
             return;
         long requestId = reads.NextRequestId();
-        (_requestTick, _requestId) = (_state.Tick, context.Core.Read(requestId) == ReadStatus.Waiting ? requestId : null);
+        (_requestTick, _requestId) = (_state.CurrentTick, context.Core.Read(requestId) == ReadStatus.Waiting ? requestId : null);
     }
 }

@@ -36,10 +36,10 @@ internal sealed class CommandBufferRecycler
 
     /// <summary>Returns unreferenced buffers to their pools.</summary>
     /// <param name="core">The core. It must have no pending Ready.</param>
-    /// <param name="lastTakenReady">The number of the last Ready that was taken.</param>
-    /// <param name="lastReturnedReady">Every Ready up to this number was handed back.</param>
-    /// <param name="applied">The machine has applied everything up to here.</param>
-    public void ReturnUnreferenced(RaftCore core, long lastTakenReady, long lastReturnedReady, LogIndex applied)
+    /// <param name="lastTakenReadyNumber">The number of the last Ready that was taken.</param>
+    /// <param name="lastReturnedReadyNumber">Every Ready up to this number was handed back.</param>
+    /// <param name="appliedIndex">The machine has applied everything up to here.</param>
+    public void ReturnUnreferenced(RaftCore core, long lastTakenReadyNumber, long lastReturnedReadyNumber, LogIndex appliedIndex)
     {
         if (_buffers.Count == 0)
             return;
@@ -48,17 +48,18 @@ internal sealed class CommandBufferRecycler
             Clear();
             return;
         }
-        if (lastReturnedReady < _readyNumberAtWindowStart)
+        if (lastReturnedReadyNumber < _readyNumberAtWindowStart)
             return;
         long bytesMax = SlackFactor * (core.HeldBytes + core.UnwrittenBytes);
-        while (_buffers.TryPeek(out TrackedBuffer buffer) && buffer.Index < _windowStart && (buffer.Index <= applied || _trackedBytes > bytesMax))
+        while (_buffers.TryPeek(out TrackedBuffer buffer) && buffer.Index < _windowStart
+            && (buffer.Index <= appliedIndex || _trackedBytes > bytesMax))
         {
             _buffers.Dequeue();
             _trackedBytes -= buffer.Memory.Length;
-            if (buffer.Index <= applied)
+            if (buffer.Index <= appliedIndex)
                 buffer.Pool.Return(buffer.Memory);
         }
-        (_windowStart, _readyNumberAtWindowStart) = (core.FirstInMemory, lastTakenReady);
+        (_windowStart, _readyNumberAtWindowStart) = (core.FirstInMemory, lastTakenReadyNumber);
     }
 
     private void Clear()

@@ -114,10 +114,10 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
             return CreateError(RaftKvError.InvalidTarget, "No other member can be the leader.", core.Leader);
         if (target == options.Self)
             return CreateError(RaftKvError.InvalidTarget, $"Member {target} is already the leader.", core.Leader);
-        if (target is { } requested && !MayLead(core.Status, requested))
+        if (target is { } requestedTarget && !MayLead(core.Status, requestedTarget))
         {
             return CreateError(RaftKvError.InvalidTarget,
-                $"Member {requested} cannot become the leader, because it is not a voter that stores data.", core.Leader);
+                $"Member {requestedTarget} cannot become the leader, because it is not a voter that stores data.", core.Leader);
         }
         if (target is not null && _requests.Count > 0 && target != _requestedTarget)
             return CreateError(RaftKvError.Busy, "A leadership transfer is already in progress.", core.Leader);
@@ -136,13 +136,13 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
 
     private static NodeId BestSuccessor(RaftStatus status)
     {
-        (NodeId best, LogIndex match) = (NodeId.None, LogIndex.Zero);
+        (NodeId bestSuccessor, LogIndex bestMatchIndex) = (NodeId.None, LogIndex.Zero);
         foreach (PeerStatus peer in status.Peers)
         {
-            if (peer.Active && MayLead(status, peer.Peer) && (best == NodeId.None || peer.Match > match))
-                (best, match) = (peer.Peer, peer.Match);
+            if (peer.Active && MayLead(status, peer.Peer) && (bestSuccessor == NodeId.None || peer.Match > bestMatchIndex))
+                (bestSuccessor, bestMatchIndex) = (peer.Peer, peer.Match);
         }
-        return best;
+        return bestSuccessor;
     }
 
     private static bool MayLead(RaftStatus status, NodeId node) =>

@@ -14,9 +14,9 @@ internal sealed class PendingNodeRequests(DriverContext context)
 
     public CatchUpTracker CatchUp => field ??= new CatchUpTracker(context, Reads);
 
-    public LeadershipTransferManager HandOver { get; } = new(context.Options);
+    public LeadershipTransferManager LeadershipTransfers { get; } = new(context.Options);
 
-    public int Count => Proposals.Count + Reads.Count + HandOver.PendingCount;
+    public int Count => Proposals.Count + Reads.Count + LeadershipTransfers.PendingCount;
 
     /// <summary>
     /// Whether the current pump must submit requests to the core again, because a leader that they wait for became available during dispatch.
@@ -28,13 +28,13 @@ internal sealed class PendingNodeRequests(DriverContext context)
         switch (request)
         {
             case ProposalInput proposal:
-                Proposals.Add(proposal, _state.Tick);
+                Proposals.Add(proposal, _state.CurrentTick);
                 break;
             case ReadInput read:
-                Reads.Add(read, _state.Tick);
+                Reads.Add(read, _state.CurrentTick);
                 break;
-            case TransferInput transfer:
-                HandOver.Add(transfer, _state.Tick, _core);
+            case TransferInput leadershipTransfer:
+                LeadershipTransfers.Add(leadershipTransfer, _state.CurrentTick, _core);
                 break;
             default:
                 throw new System.Diagnostics.UnreachableException();
@@ -48,7 +48,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
         FailAllIfWitness();
         Proposals.SubmitUnsent(_core);
         Reads.SubmitUnsent(_core);
-        CatchUp.Advance();
+        CatchUp.CheckCaughtUp();
     }
 
     /// <summary>Marks the requests that wait for a leader for a retry, because one may be known now.</summary>
@@ -60,11 +60,11 @@ internal sealed class PendingNodeRequests(DriverContext context)
     }
 
     /// <summary>Completes the requests that waited for the newly applied entries.</summary>
-    public void OnApplied(AppliedInput applied)
+    public void OnApplied(AppliedInput appliedInput)
     {
         FailAllIfWitness();
-        Proposals.OnApplied(applied);
-        Reads.OnApplied(_state.Applied);
+        Proposals.OnApplied(appliedInput);
+        Reads.OnApplied(_state.AppliedIndex);
     }
 
     /// <summary>Called after a snapshot has replaced the log. It may include this member's proposals, which then get no result.</summary>
@@ -72,14 +72,14 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         FailAllIfWitness();
         Proposals.OnSnapshotInstalled(_state.Leader);
-        Reads.OnApplied(_state.Applied);
+        Reads.OnApplied(_state.AppliedIndex);
     }
 
     /// <summary>Fails the proposals and reads that have timed out.</summary>
     public void FailExpired()
     {
-        Proposals.FailExpired(_state.Tick, _state.Leader);
-        Reads.FailExpired(_state.Tick, _state.Leader);
+        Proposals.FailExpired(_state.CurrentTick, _state.Leader);
+        Reads.FailExpired(_state.CurrentTick, _state.Leader);
     }
 
     /// <summary>Fails all pending requests.</summary>
@@ -87,7 +87,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         Proposals.FailAll(reason);
         Reads.FailAll(reason);
-        HandOver.Stop(reason);
+        LeadershipTransfers.Stop(reason);
     }
 
     // A witness applies no commands, so its machine has neither results nor state. Requests may have arrived before it learnt its role.

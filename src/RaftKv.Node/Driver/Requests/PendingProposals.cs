@@ -18,20 +18,20 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private const int BatchBytesMax = 1024 * 1024;
 
     private readonly RequestQueue _requests = new(options.RequestTicks);
-    private readonly Dictionary<long, ProposalInput> _sent = [];
+    private readonly Dictionary<long, ProposalInput> _sentByRequestId = [];
     private readonly List<Proposal> _batch = [];
-    private readonly CommandBufferRecycler _loggedEnvelopes = new();
+    private readonly CommandBufferRecycler _bufferRecycler = new();
 
     // Proposals of this member's current leadership that complete on commit, in log order.
-    private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommitted = new();
+    private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommittedProposals = new();
 
     // Proposals that were forwarded and had no response when the leader was lost. If the same leader returns, they are forwarded again.
-    private readonly List<long> _awaitingResponse = [];
-    private List<ProposalInput> _unsent = [];
-    private List<ProposalInput> _sending = [];
+    private readonly List<long> _requestIdsAwaitingResponse = [];
+    private List<ProposalInput> _unsentProposals = [];
+    private List<ProposalInput> _proposalsBeingSent = [];
     private long _lastRequestId;
     private Term _appliedTerm;
-    private bool _leaderMissing;
+    private bool _isWaitingForLeader;
 
     public int Count => _requests.Count;
 
@@ -41,50 +41,50 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     public void Add(ProposalInput proposal, long nowTick)
     {
         _requests.Add(proposal, nowTick);
-        _unsent.Add(proposal);
+        _unsentProposals.Add(proposal);
     }
 
     /// <summary>Marks unsent proposals for a retry, because a leader may be known now.</summary>
-    public void ScheduleRetry() => _leaderMissing = false;
+    public void ScheduleRetry() => _isWaitingForLeader = false;
 
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
     public void SubmitUnsent(RaftCore core)
     {
-        if (_awaitingResponse.Count > 0 && core.Leader != NodeId.None)
+        if (_requestIdsAwaitingResponse.Count > 0 && core.Leader != NodeId.None)
             ResendPending(core);
-        if (_unsent.Count == 0 || _leaderMissing)
+        if (_unsentProposals.Count == 0 || _isWaitingForLeader)
             return;
-        (_sending, _unsent) = (_unsent, _sending);
-        int next = 0;
-        while (next < _sending.Count)
+        (_proposalsBeingSent, _unsentProposals) = (_unsentProposals, _proposalsBeingSent);
+        int batchStart = 0;
+        while (batchStart < _proposalsBeingSent.Count)
         {
-            int end = FillBatch(next);
+            int batchEnd = FillBatch(batchStart);
             if (_batch.Count > 0)
-                Propose(core, next, end);
-            next = end;
+                Propose(core, batchStart, batchEnd);
+            batchStart = batchEnd;
         }
-        _sending.Clear();
+        _proposalsBeingSent.Clear();
         _batch.Clear();
     }
 
     /// <summary>Handles the response to a forwarded proposal.</summary>
     public void OnResponse(ProposalResult response, RaftCore core)
     {
-        if (!_sent.TryGetValue(response.RequestId, out ProposalInput? proposal))
+        if (!_sentByRequestId.TryGetValue(response.RequestId, out ProposalInput? proposal))
             return;
         switch (response.Status)
         {
             // The leader processes a request ID only once, even if it rejects it, so a duplicate of the message cannot be appended.
             case ProposeStatus.TooLarge:
-                const string tooLarge = "The command is larger than the leader accepts.";
-                Fail(proposal, RaftKvError.TooLarge, tooLarge, WriteOutcome.NotApplied, response.Leader);
+                const string tooLargeMessage = "The command is larger than the leader accepts.";
+                Fail(proposal, RaftKvError.TooLarge, tooLargeMessage, WriteOutcome.NotApplied, response.Leader);
                 break;
             case ProposeStatus.Busy:
                 Fail(proposal, RaftKvError.Busy, "Too many writes are pending at the leader.", WriteOutcome.NotApplied, response.Leader);
                 break;
             // For the same reason, a transferring leader has not appended it. Retry at the next tick or leader change, not immediately.
             case ProposeStatus.Transferring:
-                _leaderMissing = true;
+                _isWaitingForLeader = true;
                 Requeue(proposal);
                 break;
             // The proposal never left this node, unless this was a repeated attempt.
@@ -95,7 +95,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             case ProposeStatus.Unknown when core.Term == proposal.SentTerm:
                 proposal.WasForwardedTwice = true;
                 if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
-                    _awaitingResponse.Add(proposal.RequestId);
+                    _requestIdsAwaitingResponse.Add(proposal.RequestId);
                 break;
             default:
                 break;
@@ -105,17 +105,17 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>Completes the committed proposals that need no result. If this member no longer leads, they complete when they are applied.</summary>
     public void CompleteCommitted(RaftCore core)
     {
-        while (_uncommitted.TryPeek(out (LogPosition Position, ProposalInput Proposal) next))
+        while (_uncommittedProposals.TryPeek(out (LogPosition Position, ProposalInput Proposal) oldestUncommitted))
         {
-            bool isLeader = core.Role == Role.Leader && core.Term == next.Position.Term;
-            if (isLeader && core.Commit < next.Position.Index)
+            bool isLeader = core.Role == Role.Leader && core.Term == oldestUncommitted.Position.Term;
+            if (isLeader && core.Commit < oldestUncommitted.Position.Index)
                 return;
-            _uncommitted.Dequeue();
-            if (!isLeader || next.Proposal.IsCompleted)
+            _uncommittedProposals.Dequeue();
+            if (!isLeader || oldestUncommitted.Proposal.IsCompleted)
                 continue;
-            _sent.Remove(next.Proposal.RequestId);
-            _requests.Complete(next.Proposal);
-            next.Proposal.Succeed(new CommandResult(next.Position, default));
+            _sentByRequestId.Remove(oldestUncommitted.Proposal.RequestId);
+            _requests.Complete(oldestUncommitted.Proposal);
+            oldestUncommitted.Proposal.Succeed(new CommandResult(oldestUncommitted.Position, default));
         }
     }
 
@@ -124,7 +124,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         for (int i = 0; i < applied.Results.Count; i++)
         {
             ProposalAnswer response = applied.Results[i];
-            if (_sent.Remove(response.RequestId, out ProposalInput? proposal))
+            if (_sentByRequestId.Remove(response.RequestId, out ProposalInput? proposal))
             {
                 _requests.Complete(proposal);
                 proposal.Succeed(response.Result);
@@ -143,8 +143,8 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// </summary>
     public void OnSnapshotInstalled(NodeId leader)
     {
-        ProposalInput[] sent = [.. _sent.Values];
-        foreach (ProposalInput proposal in sent.OrderBy(proposal => proposal.RequestId))
+        ProposalInput[] sentProposals = [.. _sentByRequestId.Values];
+        foreach (ProposalInput proposal in sentProposals.OrderBy(proposal => proposal.RequestId))
         {
             const string message = "The write's outcome is unknown, because this member installed a snapshot that may or may not include the write.";
             Fail(proposal, RaftKvError.Timeout, message, WriteOutcome.Unknown, leader);
@@ -164,22 +164,22 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Fail(proposal, RaftKvError.NoLeader, message, WriteOutcome.NotApplied, leader);
             }
         }
-        _unsent.RemoveAll(static proposal => proposal.IsCompleted);
+        _unsentProposals.RemoveAll(static proposal => proposal.IsCompleted);
     }
 
     /// <inheritdoc cref="CommandBufferRecycler.ReturnUnreferenced"/>
-    public void ReclaimEnvelopes(RaftCore core, InFlightReadyTracker readys, LogIndex applied) =>
-        _loggedEnvelopes.ReturnUnreferenced(core, readys.LastNumber, readys.ReturnedThrough, applied);
+    public void ReclaimEnvelopes(RaftCore core, InFlightReadyTracker readyTracker, LogIndex applied) =>
+        _bufferRecycler.ReturnUnreferenced(core, readyTracker.LastReadyNumber, readyTracker.LastReturnedReadyNumber, applied);
 
     /// <summary>Fails the proposals that no leader has accepted. They are in no log.</summary>
     public void RefuseUnsent(RaftKvException refusal)
     {
-        foreach (ProposalInput proposal in _unsent)
+        foreach (ProposalInput proposal in _unsentProposals)
         {
             if (!proposal.IsCompleted)
                 Fail(proposal, refusal.Error, refusal.Message, WriteOutcome.NotApplied, refusal.LeaderHint ?? NodeId.None);
         }
-        _unsent.Clear();
+        _unsentProposals.Clear();
     }
 
     /// <summary>Fails all pending proposals.</summary>
@@ -190,28 +190,28 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             WriteOutcome outcome = IsSent(proposal) ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
             Fail(proposal, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
         }
-        _unsent.Clear();
+        _unsentProposals.Clear();
     }
 
     private static bool IsSent(ProposalInput proposal) => proposal.SentTerm != Term.Zero;
 
     private void ResendPending(RaftCore core)
     {
-        foreach (long requestId in _awaitingResponse)
+        foreach (long requestId in _requestIdsAwaitingResponse)
         {
-            if (_sent.TryGetValue(requestId, out ProposalInput? proposal) && proposal.SentTerm == core.Term)
+            if (_sentByRequestId.TryGetValue(requestId, out ProposalInput? proposal) && proposal.SentTerm == core.Term)
                 core.Propose(requestId, proposal.Envelope);
         }
-        _awaitingResponse.Clear();
+        _requestIdsAwaitingResponse.Clear();
     }
 
     // Fills the batch from the given list index, skipping completed proposals, and returns the index after the batch.
-    private int FillBatch(int next)
+    private int FillBatch(int nextIndex)
     {
         _batch.Clear();
-        for (int bytes = 0; next < _sending.Count && _batch.Count < BatchProposalsMax && bytes < BatchBytesMax; next++)
+        for (int bytes = 0; nextIndex < _proposalsBeingSent.Count && _batch.Count < BatchProposalsMax && bytes < BatchBytesMax; nextIndex++)
         {
-            ProposalInput proposal = _sending[next];
+            ProposalInput proposal = _proposalsBeingSent[nextIndex];
             if (proposal.IsCompleted)
                 continue;
             proposal.RequestId = ++_lastRequestId;
@@ -219,7 +219,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             _batch.Add(new Proposal(proposal.RequestId, proposal.Envelope));
             bytes += proposal.EnvelopeBytes;
         }
-        return next;
+        return nextIndex;
     }
 
     private void Propose(RaftCore core, int start, int end)
@@ -230,21 +230,21 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         LogIndex index = result.Position.Index;
         for (int i = start; i < end; i++)
         {
-            ProposalInput proposal = _sending[i];
+            ProposalInput proposal = _proposalsBeingSent[i];
             if (proposal.IsCompleted)
                 continue;
             switch (result.Status)
             {
                 case ProposeStatus.Appended or ProposeStatus.Forwarded:
                     proposal.SentTerm = term;
-                    _sent.Add(proposal.RequestId, proposal);
+                    _sentByRequestId.Add(proposal.RequestId, proposal);
                     if (result.Status == ProposeStatus.Appended)
                         OnAppended(proposal, result.Position.Term, index);
                     index = index.Next;
                     break;
                 case ProposeStatus.NoLeader or ProposeStatus.Transferring or ProposeStatus.NotLeader:
-                    _leaderMissing = true;
-                    _unsent.Add(proposal);
+                    _isWaitingForLeader = true;
+                    _unsentProposals.Add(proposal);
                     break;
                 case ProposeStatus.TooLarge:
                     Fail(proposal, RaftKvError.TooLarge, "The command is larger than the limit.", WriteOutcome.NotApplied, result.Leader);
@@ -259,41 +259,41 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private void OnAppended(ProposalInput proposal, Term term, LogIndex index)
     {
         if (proposal.CompletesOnCommit)
-            _uncommitted.Enqueue((new LogPosition(term, index), proposal));
-        if (proposal.RentedBuffer is not { } rented)
+            _uncommittedProposals.Enqueue((new LogPosition(term, index), proposal));
+        if (proposal.RentedBuffer is not { } rentedBuffer)
             return;
-        _loggedEnvelopes.Add(term, index, rented.Pool, rented.Memory);
+        _bufferRecycler.Add(term, index, rentedBuffer.Pool, rentedBuffer.Memory);
         proposal.TransferBufferToLog();
     }
 
     // Requeues the unapplied proposals of earlier terms. An entry of a later term has been applied, so they can never be committed.
     private void RequeueOverwritten()
     {
-        List<ProposalInput> overwritten = [];
-        foreach (ProposalInput proposal in _sent.Values)
+        List<ProposalInput> overwrittenProposals = [];
+        foreach (ProposalInput proposal in _sentByRequestId.Values)
         {
             if (proposal.SentTerm < _appliedTerm)
-                overwritten.Add(proposal);
+                overwrittenProposals.Add(proposal);
         }
-        overwritten.Sort(static (left, right) => left.RequestId.CompareTo(right.RequestId));
-        foreach (ProposalInput proposal in overwritten)
+        overwrittenProposals.Sort(static (left, right) => left.RequestId.CompareTo(right.RequestId));
+        foreach (ProposalInput proposal in overwrittenProposals)
             Requeue(proposal);
     }
 
     private void Requeue(ProposalInput proposal)
     {
-        _sent.Remove(proposal.RequestId);
+        _sentByRequestId.Remove(proposal.RequestId);
         proposal.SentTerm = Term.Zero;
         proposal.WasForwardedTwice = false;
         // Copy the command, because the log may still refer to the old buffer, which must never change.
         proposal.CopyEnvelope();
-        _unsent.Add(proposal);
+        _unsentProposals.Add(proposal);
     }
 
     private void Fail(
         ProposalInput proposal, RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null)
     {
-        _sent.Remove(proposal.RequestId);
+        _sentByRequestId.Remove(proposal.RequestId);
         _requests.Complete(proposal);
         proposal.Fail(new RaftKvException(message, outcome, leader == NodeId.None ? null : leader, inner) { Error = error });
     }

@@ -12,65 +12,65 @@ internal sealed class PendingReads(NodeDriverOptions options)
     private const int PooledCapacityMax = 4096;
 
     private readonly RequestQueue _requests = new(options.RequestTicks);
-    private readonly Dictionary<long, List<ReadInput>> _submitted = [];
-    private readonly PriorityQueue<List<ReadInput>, long> _confirmed = new();
+    private readonly Dictionary<long, List<ReadInput>> _submittedByRequestId = [];
+    private readonly PriorityQueue<List<ReadInput>, long> _readsAwaitingApply = new();
     private readonly Stack<List<ReadInput>> _listPool = new();
-    private List<ReadInput> _unsent = [];
+    private List<ReadInput> _unsentReads = [];
     private long _lastRequestId;
-    private bool _leaderMissing;
+    private bool _isWaitingForLeader;
 
     public int Count => _requests.Count;
 
     public void Add(ReadInput read, long nowTick)
     {
         _requests.Add(read, nowTick);
-        _unsent.Add(read);
+        _unsentReads.Add(read);
     }
 
     /// <summary>Returns the next ID for a read request to the core.</summary>
     public long NextRequestId() => ++_lastRequestId;
 
     /// <summary>Marks waiting reads for a retry, because a leader may be known now.</summary>
-    public void ScheduleRetry() => _leaderMissing = false;
+    public void ScheduleRetry() => _isWaitingForLeader = false;
 
     /// <summary>Submits one read request to the core for all reads that have arrived since the last one.</summary>
     public void SubmitUnsent(RaftCore core)
     {
-        if (_unsent.Count == 0 || _leaderMissing)
+        if (_unsentReads.Count == 0 || _isWaitingForLeader)
             return;
         long requestId = NextRequestId();
         if (core.Read(requestId) != ReadStatus.Waiting)
         {
-            _leaderMissing = true;
+            _isWaitingForLeader = true;
             return;
         }
-        _submitted.Add(requestId, _unsent);
-        _unsent = _listPool.TryPop(out List<ReadInput>? spare) ? spare : [];
+        _submittedByRequestId.Add(requestId, _unsentReads);
+        _unsentReads = _listPool.TryPop(out List<ReadInput>? pooledList) ? pooledList : [];
     }
 
-    public void OnReadResult(ReadResult result, LogIndex applied)
+    public void OnReadResult(ReadResult result, LogIndex appliedIndex)
     {
-        if (!_submitted.Remove(result.RequestId, out List<ReadInput>? reads))
+        if (!_submittedByRequestId.Remove(result.RequestId, out List<ReadInput>? reads))
             return;
         if (result.Outcome == ReadOutcome.Confirmed)
         {
-            if (applied >= result.Index)
+            if (appliedIndex >= result.Index)
                 Succeed(reads);
             else
-                _confirmed.Enqueue(reads, result.Index.Value);
+                _readsAwaitingApply.Enqueue(reads, result.Index.Value);
             return;
         }
         // An immediate retry could spin while leadership is unsettled, so retry at the next tick or leader change.
-        _leaderMissing = true;
-        _unsent.AddRange(reads);
+        _isWaitingForLeader = true;
+        _unsentReads.AddRange(reads);
         ReturnToPool(reads);
     }
 
-    public void OnApplied(LogIndex applied)
+    public void OnApplied(LogIndex appliedIndex)
     {
-        while (_confirmed.TryPeek(out List<ReadInput>? reads, out long index) && index <= applied.Value)
+        while (_readsAwaitingApply.TryPeek(out List<ReadInput>? reads, out long index) && index <= appliedIndex.Value)
         {
-            _confirmed.Dequeue();
+            _readsAwaitingApply.Dequeue();
             Succeed(reads);
         }
     }
@@ -85,18 +85,18 @@ internal sealed class PendingReads(NodeDriverOptions options)
                 : "The leader did not confirm the read before the deadline.";
             Fail(read, leader == NodeId.None ? RaftKvError.NoLeader : RaftKvError.Timeout, message, leader);
         }
-        _unsent.RemoveAll(static read => read.IsCompleted);
+        _unsentReads.RemoveAll(static read => read.IsCompleted);
     }
 
     /// <summary>Fails the reads that have not been submitted to a leader.</summary>
     public void RefuseUnsent(RaftKvException refusal)
     {
-        foreach (ReadInput read in _unsent)
+        foreach (ReadInput read in _unsentReads)
         {
             if (!read.IsCompleted)
                 Fail(read, refusal.Error, refusal.Message, refusal.LeaderHint ?? NodeId.None);
         }
-        _unsent.Clear();
+        _unsentReads.Clear();
     }
 
     /// <summary>Fails all pending reads.</summary>
@@ -104,9 +104,9 @@ internal sealed class PendingReads(NodeDriverOptions options)
     {
         while (_requests.First is ReadInput read)
             Fail(read, reason.Error, reason.Message, NodeId.None, reason.InnerException);
-        _unsent.Clear();
-        _submitted.Clear();
-        _confirmed.Clear();
+        _unsentReads.Clear();
+        _submittedByRequestId.Clear();
+        _readsAwaitingApply.Clear();
     }
 
     private void Succeed(List<ReadInput> reads)
@@ -131,7 +131,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
     private void Fail(ReadInput read, RaftKvError error, string message, NodeId leader, Exception? inner = null)
     {
         _requests.Complete(read);
-        NodeId? hint = leader == NodeId.None ? null : leader;
-        read.Fail(new RaftKvException(message, WriteOutcome.NotApplied, hint, inner) { Error = error });
+        NodeId? leaderHint = leader == NodeId.None ? null : leader;
+        read.Fail(new RaftKvException(message, WriteOutcome.NotApplied, leaderHint, inner) { Error = error });
     }
 }

@@ -14,9 +14,9 @@ namespace RaftKv.Node.Driver;
 internal sealed class ClusterShutdownCoordinator(DriverContext context, MembershipManager membership, PendingNodeRequests requests)
 {
     private readonly NodeDriverOptions _options = context.Options;
-    private readonly ShutdownPhaseTracker _phases = new(context, membership);
-    private long? _drainingSince;
-    private long _graceEndsAt;
+    private readonly ShutdownPhaseTracker _phaseTracker = new(context, membership);
+    private long? _drainStartTick;
+    private long _gracePeriodEndTick;
     private bool _isClosing;
     private bool _isStopping;
     private bool _hasLoggedQuorumWait;
@@ -34,13 +34,13 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     public bool MayClose { get; private set; }
 
     /// <summary>Whether new requests are refused, because they could be acknowledged after the leader's last backup.</summary>
-    public bool RefusesRequests => _isClosing && _drainingSince is not null && !IsLeader;
+    public bool RefusesRequests => _isClosing && _drainStartTick is not null && !IsLeader;
 
     /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
-    public bool IsComplete => HasLastLeaderFinished && _phases.Peers.Where(Members.IsVoter).All(_phases.IsShuttingDown);
+    public bool IsComplete => HasLastLeaderFinished && _phaseTracker.Peers.Where(Members.IsVoter).All(_phaseTracker.IsShuttingDown);
 
     /// <summary>Whether all other members are shutting down too, so that no learner can replace this member as a voter.</summary>
-    public bool AreAllStopping => _phases.Peers.All(peer => _phases.IsShuttingDown(peer) || _phases.IsReportedAsStopping(peer));
+    public bool AreAllStopping => _phaseTracker.Peers.All(peer => _phaseTracker.IsShuttingDown(peer) || _phaseTracker.IsReportedAsStopping(peer));
 
     /// <summary>Whether the member must not exit yet, even if its own application has drained.</summary>
     public bool MustKeepRunning
@@ -48,30 +48,32 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
         get
         {
             // Stay for up to half the stop timeout beyond the grace period, which is the time that a store allows for the leader's last backup.
-            if (_drainingSince is null || NowTick >= _graceEndsAt + (_options.StopTicks / 2) || !IsNeededForQuorum)
+            if (_drainStartTick is null || NowTick >= _gracePeriodEndTick + (_options.StopTicks / 2) || !IsNeededForQuorum)
                 return false;
-            return (NowTick < _graceEndsAt && (AwaitsMoreAnnouncements || DrainingPeers.Any())) || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
+            return (NowTick < _gracePeriodEndTick && (AwaitsMoreAnnouncements || DrainingPeers.Any()))
+                || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
         }
     }
 
-    private long NowTick => context.State.Tick;
+    private long NowTick => context.State.CurrentTick;
 
     private bool IsLeader => context.Core.Role == Role.Leader;
 
     private Configuration Members => membership.Configuration;
 
-    private IEnumerable<NodeId> DrainingPeers => _phases.PeersInPhase(ShutdownPhase.Draining);
+    private IEnumerable<NodeId> DrainingPeers => _phaseTracker.PeersInPhase(ShutdownPhase.Draining);
 
-    private bool HasLastLeaderFinished => _phases.LocalPhase == ShutdownPhase.Finished || _phases.PeersInPhase(ShutdownPhase.Finished).Any();
+    private bool HasLastLeaderFinished =>
+        _phaseTracker.LocalPhase == ShutdownPhase.Finished || _phaseTracker.PeersInPhase(ShutdownPhase.Finished).Any();
 
-    private bool IsNeededForQuorum => Members.IsVoter(_options.Self) && _phases.Peers.Any()
+    private bool IsNeededForQuorum => Members.IsVoter(_options.Self) && _phaseTracker.Peers.Any()
         && !(HasRunningQuorum(Members.Voters) && (!Members.IsJoint || HasRunningQuorum(Members.VotersOutgoing)));
 
     // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
     // alone waits only briefly for responses: members that are down, or of an earlier release, never respond.
-    private bool AwaitsMoreAnnouncements => _phases.Peers.Any(_phases.IsShuttingDown)
-        ? !AreAllStopping && NowTick - _drainingSince < _options.ElectionTicks
-        : _phases.PeersInPhase(null).Any() && NowTick - _drainingSince < _options.ElectionTicks / 3;
+    private bool AwaitsMoreAnnouncements => _phaseTracker.Peers.Any(_phaseTracker.IsShuttingDown)
+        ? !AreAllStopping && NowTick - _drainStartTick < _options.ElectionTicks
+        : _phaseTracker.PeersInPhase(null).Any() && NowTick - _drainStartTick < _options.ElectionTicks / 3;
 
     // Whether the leader must stay for the last backup. If it closed too early, it stays until a successor can take over the backup. Otherwise it
     // waits until no transfer is in progress, it has led for a tick (so that the layer above has noticed), and it has applied the drained members'
@@ -79,25 +81,28 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     private bool AwaitsLastBackup => MayClose
         ? !_isLastLeader && Successor != NodeId.None
         : !_isStopping
-            && (requests.HandOver.Target != NodeId.None || _leaderTerm != context.Core.Term || context.State.Applied < _commitIndexAtLastDrain);
+            && (requests.LeadershipTransfers.Target != NodeId.None || _leaderTerm != context.Core.Term
+                || context.State.AppliedIndex < _commitIndexAtLastDrain);
 
     private bool AwaitsLeader => !HasLastLeaderFinished && !requests.CatchUp.IsIsolated
-        && (context.Core.Leader == NodeId.None ? _phases.Peers.Any(_phases.IsShuttingDown) : _phases.IsShuttingDown(context.Core.Leader));
+        && (context.Core.Leader == NodeId.None
+            ? _phaseTracker.Peers.Any(_phaseTracker.IsShuttingDown)
+            : _phaseTracker.IsShuttingDown(context.Core.Leader));
 
     // The most up-to-date voter that has not closed.
     private NodeId Successor => context.Core.Status.Peers
-        .Where(peer => Members.IsVoter(peer.Peer) && !Members.IsWitness(peer.Peer) && _phases.PhaseOf(peer.Peer) < ShutdownPhase.Closed)
+        .Where(peer => Members.IsVoter(peer.Peer) && !Members.IsWitness(peer.Peer) && _phaseTracker.PhaseOf(peer.Peer) < ShutdownPhase.Closed)
         .OrderByDescending(static peer => peer.Match).Select(static peer => peer.Peer).FirstOrDefault(NodeId.None);
 
     /// <inheritdoc cref="DrainStartedInput"/>
     public void Drain(long graceTicks)
     {
-        (_drainingSince, _graceEndsAt) = (NowTick, NowTick + graceTicks);
-        _phases.Announce(ShutdownPhase.Draining);
+        (_drainStartTick, _gracePeriodEndTick) = (NowTick, NowTick + graceTicks);
+        _phaseTracker.Announce(ShutdownPhase.Draining);
     }
 
     /// <inheritdoc cref="ShutdownTimeoutInput"/>
-    public void EndGracePeriod() => _graceEndsAt = Math.Min(_graceEndsAt, NowTick);
+    public void EndGracePeriod() => _gracePeriodEndTick = Math.Min(_gracePeriodEndTick, NowTick);
 
     /// <summary>The application has drained.</summary>
     public void Close() => _isClosing = true;
@@ -107,21 +112,21 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
 
     public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement)
     {
-        if (announcement.Phase > ShutdownPhase.Draining && _phases.PhaseOf(from) != announcement.Phase)
+        if (announcement.Phase > ShutdownPhase.Draining && _phaseTracker.PhaseOf(from) != announcement.Phase)
             _commitIndexAtLastDrain = context.Core.Commit;
-        _phases.OnAnnouncement(from, announcement, response: _isStopping ? ShutdownPhase.Closed : ShutdownPhase.Running);
+        _phaseTracker.OnAnnouncement(from, announcement, response: _isStopping ? ShutdownPhase.Closed : ShutdownPhase.Running);
     }
 
     public void Tick()
     {
         _leaderTerm = context.State.Role == Role.Leader ? context.Core.Term : Term.Zero;
-        _phases.Resend();
+        _phaseTracker.ResendAnnouncement();
     }
 
     /// <summary>Advances the phase, and notifies the others if it has changed.</summary>
-    public void Advance()
+    public void AdvanceShutdown()
     {
-        if (!_isClosing || _drainingSince is null)
+        if (!_isClosing || _drainStartTick is null)
         {
             MayClose |= _isClosing;
             return;
@@ -131,8 +136,8 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
             StayForQuorum();
         else if (!MayClose || _isStopping)
             (MayClose, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeededForQuorum));
-        if (_phases.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
-            _phases.Announce(PhaseAfterDrain());
+        if (_phaseTracker.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
+            _phaseTracker.Announce(PhaseAfterDrain());
     }
 
     private ShutdownPhase PhaseAfterDrain() => !MayClose ? ShutdownPhase.Drained
@@ -142,9 +147,9 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
 
     private void StayForQuorum()
     {
-        _isLastLeader &= !DrainingPeers.Any() && (IsLeader || _phases.LocalPhase == ShutdownPhase.Finished);
-        if (MayClose && _isStopping && !_isLastLeader && IsLeader && requests.HandOver.Target == NodeId.None)
-            requests.HandOver.AttemptTransfer(context.Core, Successor);
+        _isLastLeader &= !DrainingPeers.Any() && (IsLeader || _phaseTracker.LocalPhase == ShutdownPhase.Finished);
+        if (MayClose && _isStopping && !_isLastLeader && IsLeader && requests.LeadershipTransfers.Target == NodeId.None)
+            requests.LeadershipTransfers.AttemptTransfer(context.Core, Successor);
         if (_hasLoggedQuorumWait || AwaitsMoreAnnouncements || !DrainingPeers.Any())
             return;
         _hasLoggedQuorumWait = true;
@@ -152,5 +157,5 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     }
 
     private bool HasRunningQuorum(ReadOnlySpan<NodeId> voters) =>
-        2 * voters.ToArray().Intersect(_phases.PeersInPhase(ShutdownPhase.Running)).Count() > voters.Length;
+        2 * voters.ToArray().Intersect(_phaseTracker.PeersInPhase(ShutdownPhase.Running)).Count() > voters.Length;
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Driver;
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
 internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase, ReadOnlyMemory<NodeId> stoppingPeers = default)
 {
-    private const byte Kind = 3;
+    private const byte KindByte = 3;
     private const int HeaderBytes = 10;
     private const int PeersOffset = HeaderBytes + sizeof(ushort);
 
@@ -15,7 +15,7 @@ internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase,
     private const int PeersMax = 1024;
 
     /// <summary>The sender's session.</summary>
-    public long Session => session;
+    public long SessionId => session;
 
     /// <summary>The sender's shutdown phase.</summary>
     public ShutdownPhase Phase => phase;
@@ -27,8 +27,8 @@ internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase,
     {
         int count = Math.Min(StoppingPeers.Length, PeersMax);
         byte[] bytes = new byte[count == 0 ? HeaderBytes : OffsetOfPeer(count)];
-        (bytes[0], bytes[1]) = (Kind, (byte)Phase);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Session);
+        (bytes[0], bytes[1]) = (KindByte, (byte)Phase);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), SessionId);
         if (count > 0)
             BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(HeaderBytes), (ushort)count);
         for (int i = 0; i < count; i++)
@@ -39,7 +39,7 @@ internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase,
     /// <summary>Returns null if the bytes are not a notice.</summary>
     public static ShutdownAnnouncement? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes is not [Kind, <= (byte)ShutdownPhase.Finished, ..] || bytes.Length < HeaderBytes)
+        if (bytes is not [KindByte, <= (byte)ShutdownPhase.Finished, ..] || bytes.Length < HeaderBytes)
             return null;
         int count = bytes.Length < PeersOffset ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes[HeaderBytes..]);
         if (count > 0 && bytes.Length < OffsetOfPeer(count))

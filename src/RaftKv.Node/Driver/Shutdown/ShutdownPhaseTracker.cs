@@ -7,7 +7,7 @@ namespace RaftKv.Node.Driver;
 internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipManager membership)
 {
     private readonly NodeDriverOptions _options = context.Options;
-    private readonly Dictionary<NodeId, (ShutdownAnnouncement Notice, long Tick)> _received = [];
+    private readonly Dictionary<NodeId, (ShutdownAnnouncement Notice, long Tick)> _lastAnnouncementByPeer = [];
 
     /// <summary>The phase that this member has announced.</summary>
     public ShutdownPhase LocalPhase { get; private set; }
@@ -19,10 +19,10 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
     /// </summary>
     public ShutdownPhase? PhaseOf(NodeId member)
     {
-        if (!_received.TryGetValue(member, out (ShutdownAnnouncement Notice, long Tick) last))
+        if (!_lastAnnouncementByPeer.TryGetValue(member, out (ShutdownAnnouncement Notice, long Tick) lastAnnouncement))
             return null;
-        return last.Notice.Phase == ShutdownPhase.Finished || IsRecent(last.Tick) ? last.Notice.Phase
-            : last.Notice.Phase == ShutdownPhase.Running ? null
+        return lastAnnouncement.Notice.Phase == ShutdownPhase.Finished || IsRecent(lastAnnouncement.Tick) ? lastAnnouncement.Notice.Phase
+            : lastAnnouncement.Notice.Phase == ShutdownPhase.Running ? null
             : ShutdownPhase.Closed;
     }
 
@@ -33,18 +33,19 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
     /// <summary>Whether a member has sent no notice to this member, but has announced its shutdown to another.</summary>
     /// <remarks>Learners notify only the voters, so a newly promoted voter has missed the notices of the learners that exited earlier.</remarks>
     public bool IsReportedAsStopping(NodeId member) =>
-        !_received.ContainsKey(member) && _received.Values.Any(last => last.Notice.StoppingPeers.Contains(member));
+        !_lastAnnouncementByPeer.ContainsKey(member)
+            && _lastAnnouncementByPeer.Values.Any(lastAnnouncement => lastAnnouncement.Notice.StoppingPeers.Contains(member));
 
     public void Announce(ShutdownPhase phase)
     {
         if (phase == LocalPhase)
             return;
         LocalPhase = phase;
-        Resend();
+        ResendAnnouncement();
     }
 
     /// <summary>Resends this member's notice during a shutdown. Called at every tick, because a notice can be lost.</summary>
-    public void Resend()
+    public void ResendAnnouncement()
     {
         if (LocalPhase == ShutdownPhase.Running)
         {
@@ -67,10 +68,11 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
         if (!membership.Configuration.IsMember(from))
             return;
         // Ignore a stale notice. Within one session, a member never returns to Running or Draining from a later phase.
-        ShutdownAnnouncement last = _received.GetValueOrDefault(from).Notice;
-        if (announcement.Phase <= ShutdownPhase.Draining && announcement.Phase < last.Phase && announcement.Session == last.Session)
+        ShutdownAnnouncement lastAnnouncement = _lastAnnouncementByPeer.GetValueOrDefault(from).Notice;
+        if (announcement.Phase <= ShutdownPhase.Draining && announcement.Phase < lastAnnouncement.Phase
+            && announcement.SessionId == lastAnnouncement.SessionId)
             return;
-        _received[from] = (announcement, context.State.Tick);
+        _lastAnnouncementByPeer[from] = (announcement, context.State.CurrentTick);
         if (LocalPhase == ShutdownPhase.Running && announcement.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
             Send(from, EncodeNotice(response));
     }
@@ -78,14 +80,14 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
     // Forgets old notices, because a member that exited well before this member's shutdown may have restarted since.
     private void RemoveStale()
     {
-        foreach ((NodeId member, (_, long tick)) in _received)
+        foreach ((NodeId member, (_, long tick)) in _lastAnnouncementByPeer)
         {
             if (!IsRecent(tick))
-                _received.Remove(member);
+                _lastAnnouncementByPeer.Remove(member);
         }
     }
 
-    private bool IsRecent(long tick) => context.State.Tick - tick < 2 * _options.ElectionTicks;
+    private bool IsRecent(long tick) => context.State.CurrentTick - tick < 2 * _options.ElectionTicks;
 
     private byte[] EncodeNotice(ShutdownPhase phase) =>
         new ShutdownAnnouncement(_options.Session, phase, Peers.Where(IsShuttingDown).ToArray()).Encode();

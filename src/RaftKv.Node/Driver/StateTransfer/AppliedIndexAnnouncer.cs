@@ -17,14 +17,14 @@ internal sealed class AppliedIndexAnnouncer(ITransport transport, GroupId group)
     private long _repeatAtTick = BackoffTicksMin;
     private int _backoffTicks = BackoffTicksMin;
 
-    public void Tick(long tick, LogIndex applied)
+    public void Tick(long tick, LogIndex appliedIndex)
     {
-        bool hasChanged = applied != _announcedIndex;
+        bool hasChanged = appliedIndex != _announcedIndex;
         if (!hasChanged && tick < _repeatAtTick)
             return;
         _backoffTicks = hasChanged ? BackoffTicksMin : Math.Min(2 * _backoffTicks, BackoffTicksMax);
         _repeatAtTick = tick + _backoffTicks;
-        _announcedIndex = applied;
-        transport.Announce(group, applied);
+        _announcedIndex = appliedIndex;
+        transport.Announce(group, appliedIndex);
     }
 }

@@ -12,17 +12,17 @@ internal sealed class LogRetentionPolicy
     // Even a few entries are worth releasing if they total this many bytes.
     private const long ReleaseBytesMin = 4 * 1024 * 1024;
 
-    private readonly SortedList<NodeId, LogIndex> _peersApplied = [];
-    private readonly LogTailTracker _tail;
+    private readonly SortedList<NodeId, LogIndex> _appliedIndexByPeer = [];
+    private readonly LogTailTracker _retainedTail;
     private readonly LogTailTracker _lowSpaceTail;
 
-    // Like _tail, but at least as large as the cost of a snapshot.
+    // Like _retainedTail, but at least as large as the cost of a snapshot.
     private readonly LogTailTracker _responsiveTail;
     private readonly Func<IReadOnlyList<PeerStatus>> _getFollowers;
     private readonly int _silentTicksMax;
     private readonly long _lowSpaceRetainedBytes;
     private readonly Func<bool>? _isLowOnSpace;
-    private readonly Func<LogIndex>? _erasedThrough;
+    private readonly Func<LogIndex>? _getErasedThroughIndex;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
     private readonly Queue<LogIndex> _releaseBoundaries = [];
@@ -49,11 +49,11 @@ internal sealed class LogRetentionPolicy
         (_isShortOfSpace, _spaceShortageTicksMax) = (options.IsShortOfSpace, 2 * options.ElectionTicks);
         _checkpointIndex = options.MachineDurable.Index;
         _releasedThrough = initialStatus.Base.Index;
-        _tail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
+        _retainedTail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
         _responsiveTail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
         (_getFollowers, _silentTicksMax) = (getFollowers, options.ElectionTicks);
-        (_isLowOnSpace, _lowSpaceRetainedBytes) = (options.IsLowOnSpace, options.LogBytesKeptWhenLow);
-        _erasedThrough = options.ErasedThrough;
+        (_isLowOnSpace, _lowSpaceRetainedBytes) = (options.IsLowOnSpace, options.LogBytesKeptWhenLowOnSpace);
+        _getErasedThroughIndex = options.GetErasedThroughIndex;
         _lowSpaceTail = new LogTailTracker(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
         OutgoingSnapshots = new OutgoingSnapshotTracker(options);
         SetConfiguration(initialStatus.Configuration);
@@ -62,14 +62,14 @@ internal sealed class LogRetentionPolicy
     /// <summary>The snapshots that are being sent. Their receivers need the entries that follow.</summary>
     public OutgoingSnapshotTracker OutgoingSnapshots { get; }
 
-    public void OnCheckpointed(LogIndex durable) => _checkpointIndex = LogIndex.Max(_checkpointIndex, durable);
+    public void OnCheckpointed(LogIndex durableIndex) => _checkpointIndex = LogIndex.Max(_checkpointIndex, durableIndex);
 
-    public void OnPeerApplied(NodeId peer, LogIndex applied)
+    public void OnPeerApplied(NodeId peer, LogIndex appliedIndex)
     {
         // Reports may arrive out of order, and a durable index never decreases.
-        if (_peersApplied.TryGetValue(peer, out LogIndex known))
+        if (_appliedIndexByPeer.TryGetValue(peer, out LogIndex previousAppliedIndex))
         {
-            _peersApplied[peer] = LogIndex.Max(known, applied);
+            _appliedIndexByPeer[peer] = LogIndex.Max(previousAppliedIndex, appliedIndex);
             OutgoingSnapshots.OnAppliedByAllPeers(LowestPeerAppliedIndex()!.Value);
         }
     }
@@ -77,7 +77,7 @@ internal sealed class LogRetentionPolicy
     /// <summary>Accounts for entries that are about to be applied.</summary>
     public void OnApplying(ReadOnlySpan<Entry> entries)
     {
-        _tail.Add(entries);
+        _retainedTail.Add(entries);
         _lowSpaceTail.Add(entries);
         _responsiveTail.GrowTo(OutgoingSnapshots.SnapshotCostBytes);
         _responsiveTail.Add(entries);
@@ -98,15 +98,15 @@ internal sealed class LogRetentionPolicy
         // With automatic membership, learners get no announcements from each other.
         bool tracksLearners = !_hasAutomaticMembership || configuration.IsVoter(_self);
         NodeId[] members = [.. configuration.Members().Where(member => tracksLearners || configuration.IsVoter(member))];
-        for (int i = _peersApplied.Count - 1; i >= 0; i--)
+        for (int i = _appliedIndexByPeer.Count - 1; i >= 0; i--)
         {
-            if (!members.Contains(_peersApplied.GetKeyAtIndex(i)))
-                _peersApplied.RemoveAt(i);
+            if (!members.Contains(_appliedIndexByPeer.GetKeyAtIndex(i)))
+                _appliedIndexByPeer.RemoveAt(i);
         }
         foreach (NodeId member in members)
         {
             if (member != _self)
-                _peersApplied.TryAdd(member, LogIndex.Zero);
+                _appliedIndexByPeer.TryAdd(member, LogIndex.Zero);
         }
         _isWitness = configuration.IsWitness(_self);
         _isOutsideConfiguration = !_hasAutomaticMembership && !configuration.IsMember(_self);
@@ -125,17 +125,17 @@ internal sealed class LogRetentionPolicy
     {
         _releasedThrough = through;
         _isReleasing = false;
-        _tail.Reset(through);
+        _retainedTail.Reset(through);
         _lowSpaceTail.Reset(through);
         _responsiveTail.Reset(through);
         _releaseBoundaries.Clear();
     }
 
     /// <summary>Returns the index up to which the local state machine no longer needs the log. A witness has no state to checkpoint.</summary>
-    public LogIndex DurablyAppliedIndex(LogIndex applied) => _isWitness ? applied : LogIndex.Min(_checkpointIndex, applied);
+    public LogIndex DurablyAppliedIndex(LogIndex appliedIndex) => _isWitness ? appliedIndex : LogIndex.Min(_checkpointIndex, appliedIndex);
 
     /// <summary>Returns the entry through which to release the log now, or null if a release is not worthwhile.</summary>
-    public LogIndex? TryBeginRelease(LogIndex applied, long nowTick)
+    public LogIndex? TryBeginRelease(LogIndex appliedIndex, long nowTick)
     {
         bool isShortOfSpace = _isShortOfSpace?.Invoke() == true;
         if (!isShortOfSpace)
@@ -146,45 +146,47 @@ internal sealed class LogRetentionPolicy
         // Without the entries before its removal, a restarted member would wait to be admitted instead of stopping.
         if (_isOutsideConfiguration)
             return null;
-        LogIndex through = DurablyAppliedIndex(applied);
+        LogIndex releaseThroughIndex = DurablyAppliedIndex(appliedIndex);
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
-        bool keepsNothing = nowTick - _lastTickWithSpace > _spaceShortageTicksMax;
+        bool retainsNoTail = nowTick - _lastTickWithSpace > _spaceShortageTicksMax;
         bool isLowOnSpace = isShortOfSpace || _isLowOnSpace?.Invoke() == true;
-        LogIndex keptFrom = !_supportsSnapshots ? LogIndex.Zero
-            : keepsNothing ? through
+        LogIndex firstRetainedIndex = !_supportsSnapshots ? LogIndex.Zero
+            : retainsNoTail ? releaseThroughIndex
             : isLowOnSpace ? _lowSpaceTail.FirstIndex
-            : ExtendForResponsiveFollowers(_tail.FirstIndex);
-        LogIndex erased = _erasedThrough?.Invoke() ?? LogIndex.Zero;
-        keptFrom = LogIndex.Max(keptFrom, erased);
-        OutgoingSnapshots.CancelOlderThanErasure(erased);
-        if (LowestPeerAppliedIndex() is { } slowest)
-            through = LogIndex.Min(through, LogIndex.Max(slowest, keptFrom));
-        through = OutgoingSnapshots.LimitLogRelease(
-            through, spareBytes: keepsNothing ? ReleaseBytesMin : isLowOnSpace ? _lowSpaceRetainedBytes : null, nowTick);
-        bool freesEnoughBytes = _releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= through;
-        if (through.Value - _releasedThrough.Value < (isLowOnSpace || freesEnoughBytes || _releasedThrough < erased ? 1 : _releaseEntriesMin))
+            : ExtendForResponsiveFollowers(_retainedTail.FirstIndex);
+        LogIndex erasedThroughIndex = _getErasedThroughIndex?.Invoke() ?? LogIndex.Zero;
+        firstRetainedIndex = LogIndex.Max(firstRetainedIndex, erasedThroughIndex);
+        OutgoingSnapshots.CancelOlderThanErasure(erasedThroughIndex);
+        if (LowestPeerAppliedIndex() is { } lowestPeerAppliedIndex)
+            releaseThroughIndex = LogIndex.Min(releaseThroughIndex, LogIndex.Max(lowestPeerAppliedIndex, firstRetainedIndex));
+        releaseThroughIndex = OutgoingSnapshots.LimitLogRelease(
+            releaseThroughIndex, spareBytes: retainsNoTail ? ReleaseBytesMin : isLowOnSpace ? _lowSpaceRetainedBytes : null, nowTick);
+        bool freesEnoughBytes = _releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= releaseThroughIndex;
+        if (releaseThroughIndex.Value - _releasedThrough.Value < (isLowOnSpace || freesEnoughBytes || _releasedThrough < erasedThroughIndex
+            ? 1
+            : _releaseEntriesMin))
             return null;
         _isReleasing = true;
-        return through;
+        return releaseThroughIndex;
     }
 
     // A follower with a slow disk always lags by the writes of its last flushes. A snapshot does not reduce that lag, and it loses the results of the
     // follower's pending writes. So the leader keeps the entries that a responsive follower has not acknowledged, up to the cost of a snapshot.
-    private LogIndex ExtendForResponsiveFollowers(LogIndex keptFrom)
+    private LogIndex ExtendForResponsiveFollowers(LogIndex firstRetainedIndex)
     {
         LogIndex oldest = _responsiveTail.FirstIndex;
         // Reading the followers' status allocates, so skip it when it cannot matter.
-        if (oldest >= keptFrom || LowestPeerAppliedIndex() >= keptFrom)
-            return keptFrom;
+        if (oldest >= firstRetainedIndex || LowestPeerAppliedIndex() >= firstRetainedIndex)
+            return firstRetainedIndex;
         foreach (PeerStatus follower in _getFollowers())
         {
             if (follower.SilentTicks <= _silentTicksMax)
-                keptFrom = LogIndex.Min(keptFrom, LogIndex.Max(follower.Match, oldest));
+                firstRetainedIndex = LogIndex.Min(firstRetainedIndex, LogIndex.Max(follower.Match, oldest));
         }
-        return keptFrom;
+        return firstRetainedIndex;
     }
 
     // The lowest index that a peer has durably applied, or null if there are no peers.
-    private LogIndex? LowestPeerAppliedIndex() => _peersApplied.Count == 0 ? null : _peersApplied.Values.Min();
+    private LogIndex? LowestPeerAppliedIndex() => _appliedIndexByPeer.Count == 0 ? null : _appliedIndexByPeer.Values.Min();
 }

@@ -19,7 +19,7 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
     // Even a tiny snapshot pauses its receiver for several flushes.
     private const long SnapshotCostBytesMin = 256 * 1024;
 
-    private readonly List<TrackedSnapshot> _transfers = [];
+    private readonly List<TrackedSnapshot> _trackedSnapshots = [];
     private long _appliedBytes;
 
     /// <summary>How many bytes of log cost as much as a snapshot, judging by the largest transfer. It is zero until a transfer has ended.</summary>
@@ -27,36 +27,36 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
 
     public void OnApplying(long bytes) => _appliedBytes += bytes;
 
-    public void OnOpened(StateOpenedInput snapshot, long nowTick) => _transfers.Add(new TrackedSnapshot(snapshot, nowTick, _appliedBytes));
+    public void OnOpened(StateOpenedInput snapshot, long nowTick) => _trackedSnapshots.Add(new TrackedSnapshot(snapshot, nowTick, _appliedBytes));
 
     public void OnClosed(LogIndex through, long nowTick)
     {
-        if (_transfers.Find(
-            sent => sent is { RetainUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is not { } closed)
+        if (_trackedSnapshots.Find(
+            sent => sent is { RetainUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is not { } closedSnapshot)
             return;
-        closed.RetainUntilTick = nowTick + RetainAfterCloseTicks;
-        SnapshotCostBytes = Math.Max(SnapshotCostBytes, Math.Max(closed.Snapshot.BytesSent, SnapshotCostBytesMin));
+        closedSnapshot.RetainUntilTick = nowTick + RetainAfterCloseTicks;
+        SnapshotCostBytes = Math.Max(SnapshotCostBytes, Math.Max(closedSnapshot.Snapshot.BytesSent, SnapshotCostBytesMin));
     }
 
     /// <summary>Stops keeping the log for completed transfers once every member, and so the receiver, has applied entries beyond them.</summary>
     public void OnAppliedByAllPeers(LogIndex applied)
     {
-        for (int i = _transfers.Count - 1; i >= 0; i--)
+        for (int i = _trackedSnapshots.Count - 1; i >= 0; i--)
         {
-            if (_transfers[i].RetainUntilTick is not null && _transfers[i].Snapshot.Position.Index < applied)
-                _transfers.RemoveAt(i);
+            if (_trackedSnapshots[i].RetainUntilTick is not null && _trackedSnapshots[i].Snapshot.Position.Index < applied)
+                _trackedSnapshots.RemoveAt(i);
         }
     }
 
     /// <summary>Cancels the transfers of snapshots before an erased entry. They hold erased data, and could delay the erasure.</summary>
-    public void CancelOlderThanErasure(LogIndex erased)
+    public void CancelOlderThanErasure(LogIndex erasedThroughIndex)
     {
-        for (int i = _transfers.Count - 1; i >= 0; i--)
+        for (int i = _trackedSnapshots.Count - 1; i >= 0; i--)
         {
-            if (_transfers[i].Snapshot.Position.Index >= erased)
+            if (_trackedSnapshots[i].Snapshot.Position.Index >= erasedThroughIndex)
                 continue;
-            _transfers[i].Snapshot.Cancel("the transfer was cancelled, because its snapshot is older than an erasure");
-            _transfers.RemoveAt(i);
+            _trackedSnapshots[i].Snapshot.Cancel("the transfer was cancelled, because its snapshot is older than an erasure");
+            _trackedSnapshots.RemoveAt(i);
         }
     }
 
@@ -66,23 +66,23 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
     /// <param name="nowTick">The current tick.</param>
     public LogIndex LimitLogRelease(LogIndex through, long? spareBytes, long nowTick)
     {
-        for (int i = _transfers.Count - 1; i >= 0; i--)
+        for (int i = _trackedSnapshots.Count - 1; i >= 0; i--)
         {
-            TrackedSnapshot transfer = _transfers[i];
-            long retainedBytes = _appliedBytes - transfer.AppliedBytesAtOpen;
+            TrackedSnapshot trackedSnapshot = _trackedSnapshots[i];
+            long retainedBytes = _appliedBytes - trackedSnapshot.AppliedBytesAtOpen;
             // Allow two election timeouts for connecting, during which even a fast transfer sends nothing.
-            bool isTooSlow = nowTick - transfer.OpenedTick > 2 * options.ElectionTicks
-                && retainedBytes > Math.Max(options.LogBytesKeptMax, transfer.Snapshot.BytesSent);
+            bool isTooSlow = nowTick - trackedSnapshot.OpenedTick > 2 * options.ElectionTicks
+                && retainedBytes > Math.Max(options.LogBytesKeptMax, trackedSnapshot.Snapshot.BytesSent);
             bool isTooCostly = isTooSlow || retainedBytes > spareBytes;
             if (isTooCostly)
             {
-                transfer.Snapshot.Cancel($"the transfer was cancelled, because {retainedBytes} bytes of log had to be kept for it. "
+                trackedSnapshot.Snapshot.Cancel($"the transfer was cancelled, because {retainedBytes} bytes of log had to be kept for it. "
                     + "The link is too slow for the rate of writes, or the sender is low on disk space");
             }
-            if (isTooCostly || transfer.RetainUntilTick <= nowTick)
-                _transfers.RemoveAt(i);
+            if (isTooCostly || trackedSnapshot.RetainUntilTick <= nowTick)
+                _trackedSnapshots.RemoveAt(i);
             else
-                through = LogIndex.Min(through, transfer.Snapshot.Position.Index);
+                through = LogIndex.Min(through, trackedSnapshot.Snapshot.Position.Index);
         }
         return through;
     }

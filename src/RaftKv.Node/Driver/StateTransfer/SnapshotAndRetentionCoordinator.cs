@@ -39,11 +39,11 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     public void Tick()
     {
         DriverState state = context.State;
-        _announcer.Tick(state.Tick, _retention.DurablyAppliedIndex(state.Applied));
-        if (_retention.TryBeginRelease(state.Applied, state.Tick) is not { } through)
+        _announcer.Tick(state.CurrentTick, _retention.DurablyAppliedIndex(state.AppliedIndex));
+        if (_retention.TryBeginRelease(state.AppliedIndex, state.CurrentTick) is not { } releaseThroughIndex)
             return;
-        Invariant.Check(through <= _retention.DurablyAppliedIndex(state.Applied) && !IsInstalling);
-        context.Log.Release(through);
+        Invariant.Check(releaseThroughIndex <= _retention.DurablyAppliedIndex(state.AppliedIndex) && !IsInstalling);
+        context.LogSink.Release(releaseThroughIndex);
     }
 
     /// <summary>Handles retention and snapshot inputs from the log, the state machine, the transport and the peers.</summary>
@@ -51,15 +51,15 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     {
         switch (input)
         {
-            case CheckpointedInput checkpointed:
-                _retention.OnCheckpointed(checkpointed.Durable.Index);
+            case CheckpointedInput checkpointedInput:
+                _retention.OnCheckpointed(checkpointedInput.Durable.Index);
                 break;
             case PeerAppliedInput peer:
                 _retention.OnPeerApplied(peer.Peer, peer.Applied);
                 break;
-            case ReleasedInput released:
-                context.Core.Compacted(released.Base);
-                _retention.OnReleased(released.Base.Index);
+            case ReleasedInput releasedInput:
+                context.Core.Compacted(releasedInput.Base);
+                _retention.OnReleased(releasedInput.Base.Index);
                 break;
             case StateInput state:
                 _installer.Handle(state);
@@ -67,18 +67,18 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
             case InstallBegunInput:
                 _installer.OnInstallRecorded();
                 break;
-            case MachineInstalledInput installed:
-                _retention.OnCheckpointed(installed.Durable.Index);
+            case MachineInstalledInput installedInput:
+                _retention.OnCheckpointed(installedInput.Durable.Index);
                 _installer.OnMachineInstalled();
                 break;
-            case StateOpenedInput opened:
-                HandleSnapshotOpened(opened);
+            case StateOpenedInput openedSnapshot:
+                HandleSnapshotOpened(openedSnapshot);
                 break;
             // Nothing to do: the state machine has failed, so its state was marked as untrusted for the next start. The fault arrives next.
             case StateDistrustedInput:
                 break;
-            case StateClosedInput closed:
-                _retention.OutgoingSnapshots.OnClosed(closed.Position.Index, context.State.Tick);
+            case StateClosedInput closedSnapshot:
+                _retention.OutgoingSnapshots.OnClosed(closedSnapshot.Position.Index, context.State.CurrentTick);
                 break;
             default:
                 throw new System.Diagnostics.UnreachableException();
@@ -88,23 +88,23 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     /// <summary>Resumes the core and the driver from the installed snapshot.</summary>
     public void CompleteInstall()
     {
-        LogPosition installed = _installer.CompleteInstall();
-        context.State.Applied = installed.Index;
-        _retention.OnSnapshotInstalled(installed.Index);
+        LogPosition snapshotPosition = _installer.CompleteInstall();
+        context.State.AppliedIndex = snapshotPosition.Index;
+        _retention.OnSnapshotInstalled(snapshotPosition.Index);
     }
 
     /// <summary>Abandons any fetch in progress.</summary>
     public void Stop() => _installer.Stop();
 
-    private void HandleSnapshotOpened(StateOpenedInput opened)
+    private void HandleSnapshotOpened(StateOpenedInput openedSnapshot)
     {
         RaftStatus status = context.Core.Status;
-        if (opened.Position.Index < status.Base.Index)
+        if (openedSnapshot.Position.Index < status.Base.Index)
         {
-            opened.Refuse();
+            openedSnapshot.Refuse();
             return;
         }
-        _retention.OutgoingSnapshots.OnOpened(opened, context.State.Tick);
-        opened.Admit(context.Core.ConfigurationAt(opened.Position.Index));
+        _retention.OutgoingSnapshots.OnOpened(openedSnapshot, context.State.CurrentTick);
+        openedSnapshot.Admit(context.Core.ConfigurationAt(openedSnapshot.Position.Index));
     }
 }

@@ -17,9 +17,9 @@ internal sealed class SnapshotInstaller(DriverContext context)
 {
     private readonly RaftCore _core = context.Core;
     private long _fetchId;
-    private int _failures;
+    private int _fetchFailureCount;
     private bool _isFetching;
-    private bool _hasState;
+    private bool _snapshotHasState;
 
     // Whether the log has recorded the installation, and the state machine has not finished it.
     private bool _isInstallRecorded;
@@ -51,10 +51,10 @@ internal sealed class SnapshotInstaller(DriverContext context)
             if (_currentFetch.Through == LogIndex.Zero || _currentFetch.Through >= request.AtLeast.Index)
                 return;
             // The source is too slow, and only the leader keeps the log for its own transfer.
-            _failures++;
+            _fetchFailureCount++;
         }
         (_isFetching, _currentFetch) = (true, (request.From, LogIndex.Zero));
-        if (context.Machine.Receive(++_fetchId) is { } sink)
+        if (context.ApplySink.Receive(++_fetchId) is { } sink)
             context.Transport.FetchSnapshot(context.Options.Group, request with { From = ChooseSource(request) }, sink);
         else
             OnFetchFailed("the state machine does not support snapshots, and the log no longer has the entries that it needs");
@@ -66,16 +66,16 @@ internal sealed class SnapshotInstaller(DriverContext context)
             return;
         switch (input)
         {
-            case StateProgressedInput progressed:
-                _currentFetch.Through = progressed.LastIncludedIndex;
-                _core.SnapshotProgressed(progressed.Bytes);
+            case StateProgressedInput fetchProgress:
+                _currentFetch.Through = fetchProgress.LastIncludedIndex;
+                _core.SnapshotProgressed(fetchProgress.Bytes);
                 break;
-            case StateFetchedInput fetched when _core.ShouldInstallSnapshot(fetched.Description.Position):
+            case StateFetchedInput fetchedSnapshot when _core.ShouldInstallSnapshot(fetchedSnapshot.Description.Position):
                 _isFetching = false;
-                BeginInstall(fetched.Description.Position, fetched.Description.Configuration, hasState: true);
+                BeginInstall(fetchedSnapshot.Description.Position, fetchedSnapshot.Description.Configuration, hasState: true);
                 break;
-            case StateFailedInput failed:
-                OnFetchFailed(failed.Reason);
+            case StateFailedInput fetchFailure:
+                OnFetchFailed(fetchFailure.Reason);
                 break;
             default:
                 OnFetchFailed("the snapshot is already outdated");
@@ -87,14 +87,14 @@ internal sealed class SnapshotInstaller(DriverContext context)
     {
         Invariant.Check(IsInstalling && !_isInstallRecorded);
         _isInstallRecorded = true;
-        context.Machine.Install(_position, _configuration.Format, _hasState);
+        context.ApplySink.Install(_position, _configuration.Format, _snapshotHasState);
     }
 
     public void OnMachineInstalled()
     {
         Invariant.Check(_isInstallRecorded);
         _isInstallRecorded = false;
-        context.Log.EndInstall();
+        context.LogSink.EndInstall();
     }
 
     /// <summary>Resumes the core from the installed snapshot.</summary>
@@ -102,7 +102,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
     public LogPosition CompleteInstall()
     {
         Invariant.Check(IsInstalling && !_isInstallRecorded);
-        (IsInstalling, _failures) = (false, 0);
+        (IsInstalling, _fetchFailureCount) = (false, 0);
         _core.SnapshotInstalled(_position, _configuration);
         context.Observer.Installed(_position);
         return _position;
@@ -119,14 +119,14 @@ internal sealed class SnapshotInstaller(DriverContext context)
     {
         if (!_core.ShouldInstallSnapshot(position))
             return;
-        (_position, _configuration, _hasState, IsInstalling) = (position, configuration, hasState, true);
-        context.Log.BeginInstall(position, configuration);
+        (_position, _configuration, _snapshotHasState, IsInstalling) = (position, configuration, hasState, true);
+        context.LogSink.BeginInstall(position, configuration);
     }
 
     private void OnFetchFailed(string reason)
     {
         _isFetching = false;
-        _failures++;
+        _fetchFailureCount++;
         context.Observer.InstallFailed(reason);
         _core.SnapshotFailed();
     }
@@ -135,16 +135,16 @@ internal sealed class SnapshotInstaller(DriverContext context)
     // file. A member with an empty log knows only the leader, so it takes the other members from the offer.
     private NodeId ChooseSource(SnapshotOrder request)
     {
-        Configuration offered = request.Configuration;
+        Configuration snapshotConfiguration = request.Configuration;
         List<NodeId> sources = [request.From];
-        foreach (NodeId member in offered.Members())
+        foreach (NodeId member in snapshotConfiguration.Members())
         {
-            bool hasState = !offered.IsWitness(member) && !offered.Joining.Contains(member);
+            bool hasState = !snapshotConfiguration.IsWitness(member) && !snapshotConfiguration.Joining.Contains(member);
             if (hasState && member != request.From && member != context.Options.Self)
                 sources.Add(member);
         }
-        if (_failures > 0)
-            context.Options.MembersChanged?.Invoke(offered);
-        return sources[_failures % sources.Count];
+        if (_fetchFailureCount > 0)
+            context.Options.MembersChanged?.Invoke(snapshotConfiguration);
+        return sources[_fetchFailureCount % sources.Count];
     }
 }

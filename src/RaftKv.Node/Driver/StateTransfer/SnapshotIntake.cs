@@ -27,14 +27,14 @@ public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action
         _description = description;
         if (offset == 0)
             receiver.Begin(description.Length);
-        Report(offset);
+        ReportProgress(offset);
     }
 
     /// <inheritdoc/>
     public void Write(long offset, ReadOnlySpan<byte> bytes)
     {
         receiver.Write(offset, bytes);
-        Report(offset + bytes.Length);
+        ReportProgress(offset + bytes.Length);
     }
 
     /// <inheritdoc/>
@@ -47,5 +47,5 @@ public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action
     /// <inheritdoc/>
     public void Abort(string reason) => answer(new StateFailedInput(fetch, reason));
 
-    private void Report(long bytes) => answer(new StateProgressedInput(fetch, bytes) { LastIncludedIndex = _description!.Position.Index });
+    private void ReportProgress(long bytes) => answer(new StateProgressedInput(fetch, bytes) { LastIncludedIndex = _description!.Position.Index });
 }

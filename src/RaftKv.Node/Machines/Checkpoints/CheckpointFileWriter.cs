@@ -8,7 +8,7 @@ internal sealed class CheckpointFileWriter : CheckpointStream
 {
     private readonly IStorageFile _file;
     private readonly byte[] _buffer = new byte[BufferBytes];
-    private int _buffered = CheckpointHeader.Bytes;
+    private int _bufferedBytes = CheckpointHeader.SizeBytes;
     private long _offset;
     private uint _checksum;
 
@@ -31,7 +31,7 @@ internal sealed class CheckpointFileWriter : CheckpointStream
             writer.ThrowIfFailed();
         }
         Span<byte> checksum = stackalloc byte[CheckpointHeader.ChecksumBytes];
-        BinaryPrimitives.WriteUInt32LittleEndian(checksum, Crc32C.Compute(writer._checksum, writer._buffer.AsSpan(0, writer._buffered)));
+        BinaryPrimitives.WriteUInt32LittleEndian(checksum, Crc32C.Compute(writer._checksum, writer._buffer.AsSpan(0, writer._bufferedBytes)));
         writer.Write(checksum);
         writer.FillOrFlushBuffer();
         file.Flush();
@@ -44,19 +44,19 @@ internal sealed class CheckpointFileWriter : CheckpointStream
     {
         while (!buffer.IsEmpty)
         {
-            if (_buffered == BufferBytes)
+            if (_bufferedBytes == BufferBytes)
                 FillOrFlushBuffer();
-            int count = Math.Min(buffer.Length, BufferBytes - _buffered);
-            buffer[..count].CopyTo(_buffer.AsSpan(_buffered));
-            _buffered += count;
+            int count = Math.Min(buffer.Length, BufferBytes - _bufferedBytes);
+            buffer[..count].CopyTo(_buffer.AsSpan(_bufferedBytes));
+            _bufferedBytes += count;
             buffer = buffer[count..];
         }
     }
 
     protected override void FillOrFlushBufferCore()
     {
-        _file.Write(_offset, _buffer.AsSpan(0, _buffered));
-        _checksum = Crc32C.Compute(_checksum, _buffer.AsSpan(0, _buffered));
-        (_offset, _buffered) = (_offset + _buffered, 0);
+        _file.Write(_offset, _buffer.AsSpan(0, _bufferedBytes));
+        _checksum = Crc32C.Compute(_checksum, _buffer.AsSpan(0, _bufferedBytes));
+        (_offset, _bufferedBytes) = (_offset + _bufferedBytes, 0);
     }
 }

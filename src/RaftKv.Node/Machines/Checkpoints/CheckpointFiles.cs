@@ -14,7 +14,7 @@ internal sealed class CheckpointFiles
     private const string WriteTempFileName = "checkpoint.new";
     private const string ReceiveTempFileName = "checkpoint.received";
 
-    private readonly Action<CheckpointReader> _load;
+    private readonly Action<CheckpointReader> _loadState;
     private volatile bool _isIntact;
 
     /// <summary>Opens a directory, and loads its checkpoint if there is one.</summary>
@@ -22,7 +22,7 @@ internal sealed class CheckpointFiles
     /// <param name="load">Replaces the state. It is called only for a file that has been verified.</param>
     public CheckpointFiles(IStorageDirectory directory, Action<CheckpointReader> load)
     {
-        (Directory, _load) = (directory, load);
+        (Directory, _loadState) = (directory, load);
         Delete(WriteTempFileName);
         Delete(ReceiveTempFileName);
         if (!directory.Exists(FileName))
@@ -63,20 +63,20 @@ internal sealed class CheckpointFiles
         Commit(WriteTempFileName, header.Position, bytes);
     }
 
-    public IMachineSnapshot OpenSnapshot() => new Snapshot(this, Directory.Open(FileName), DurablePosition, SizeBytes);
+    public IMachineSnapshot OpenSnapshot() => new CheckpointSnapshot(this, Directory.Open(FileName), DurablePosition, SizeBytes);
 
-    public IMachineReceiver BeginReceive() => new Receiver(this);
+    public IMachineReceiver BeginReceive() => new CheckpointReceiver(this);
 
     private LogPosition Load(IStorageFile file)
     {
         using CheckpointReader reader = new(file);
-        _load(reader);
+        _loadState(reader);
         return reader.Header.Position;
     }
 
-    private void Commit(string temporary, LogPosition position, long bytes)
+    private void Commit(string tempFileName, LogPosition position, long bytes)
     {
-        TemporaryFile.Commit(Directory, temporary, FileName, overwrite: true);
+        TemporaryFile.Commit(Directory, tempFileName, FileName, overwrite: true);
         (DurablePosition, SizeBytes, _isIntact) = (position, bytes, true);
     }
 
@@ -87,7 +87,7 @@ internal sealed class CheckpointFiles
     }
 
     // Checks the bytes while it sends them. If they are damaged, the next snapshot is saved from memory again.
-    private sealed class Snapshot(CheckpointFiles files, IStorageFile file, LogPosition position, long length) : IMachineSnapshot
+    private sealed class CheckpointSnapshot(CheckpointFiles files, IStorageFile file, LogPosition position, long length) : IMachineSnapshot
     {
         private long _verifiedBytes;
         private uint _checksum;
@@ -102,9 +102,10 @@ internal sealed class CheckpointFiles
             try
             {
                 file.ReadExactly(offset, chunk);
-                long end = Math.Min(offset + chunk.Length, length - CheckpointHeader.ChecksumBytes);
-                if (end > _verifiedBytes)
-                    (_checksum, _verifiedBytes) = (Crc32C.Compute(_checksum, chunk[(int)(_verifiedBytes - offset)..(int)(end - offset)]), end);
+                long endOffset = Math.Min(offset + chunk.Length, length - CheckpointHeader.ChecksumBytes);
+                if (endOffset > _verifiedBytes)
+                    (_checksum, _verifiedBytes) =
+                        (Crc32C.Compute(_checksum, chunk[(int)(_verifiedBytes - offset)..(int)(endOffset - offset)]), endOffset);
                 if (offset + chunk.Length == length)
                     CheckpointReader.RequireChecksum(file, _checksum);
                 return chunk.Length;
@@ -119,7 +120,7 @@ internal sealed class CheckpointFiles
         public void Dispose() => file.Dispose();
     }
 
-    private sealed class Receiver(CheckpointFiles files) : IMachineReceiver
+    private sealed class CheckpointReceiver(CheckpointFiles files) : IMachineReceiver
     {
         private IStorageFile? _file;
 

@@ -9,7 +9,7 @@ namespace RaftKv.Node;
 /// <param name="Version">The version of the file's layout.</param>
 internal readonly record struct CheckpointHeader(LogPosition Position, int Format, int Version = CheckpointHeader.CurrentVersion)
 {
-    public const int Bytes = 32;
+    public const int SizeBytes = 32;
     public const int ChecksumBytes = sizeof(uint);
     public const int CurrentVersion = 1;
 

@@ -8,21 +8,21 @@ namespace RaftKv.Node;
 internal sealed class CheckpointReader : CheckpointStream
 {
     private readonly IStorageFile _file;
-    private readonly long _end;
+    private readonly long _endOffset;
     private readonly byte[] _buffer = new byte[BufferBytes];
-    private ReadOnlyMemory<byte> _unread;
+    private ReadOnlyMemory<byte> _unreadBytes;
     private long _offset;
     private uint _checksum;
 
     /// <exception cref="StorageCorruptException">The file does not begin with a header.</exception>
     public CheckpointReader(IStorageFile file)
     {
-        (_file, _end) = (file, file.Length - CheckpointHeader.ChecksumBytes);
-        if (_end < CheckpointHeader.Bytes)
+        (_file, _endOffset) = (file, file.Length - CheckpointHeader.ChecksumBytes);
+        if (_endOffset < CheckpointHeader.SizeBytes)
             throw new StorageCorruptException(file.Name, file.Length, "the checkpoint is truncated");
         FillOrFlushBuffer();
-        Header = CheckpointHeader.Read(_unread.Span) ?? throw new StorageCorruptException(file.Name, 0, "the checkpoint's header is damaged");
-        _unread = _unread[CheckpointHeader.Bytes..];
+        Header = CheckpointHeader.Read(_unreadBytes.Span) ?? throw new StorageCorruptException(file.Name, 0, "the checkpoint's header is damaged");
+        _unreadBytes = _unreadBytes[CheckpointHeader.SizeBytes..];
     }
 
     public CheckpointHeader Header { get; }
@@ -38,11 +38,11 @@ internal sealed class CheckpointReader : CheckpointStream
     }
 
     /// <summary>Compares the checksum at the end of a file with that of the bytes before it.</summary>
-    public static void RequireChecksum(IStorageFile file, uint computed)
+    public static void RequireChecksum(IStorageFile file, uint computedChecksum)
     {
-        Span<byte> stored = stackalloc byte[CheckpointHeader.ChecksumBytes];
-        file.ReadExactly(file.Length - stored.Length, stored);
-        if (BinaryPrimitives.ReadUInt32LittleEndian(stored) != computed)
+        Span<byte> storedChecksum = stackalloc byte[CheckpointHeader.ChecksumBytes];
+        file.ReadExactly(file.Length - storedChecksum.Length, storedChecksum);
+        if (BinaryPrimitives.ReadUInt32LittleEndian(storedChecksum) != computedChecksum)
             throw new StorageCorruptException(file.Name, 0, "the checkpoint's checksum does not match");
     }
 
@@ -51,7 +51,7 @@ internal sealed class CheckpointReader : CheckpointStream
     /// <exception cref="StorageIoException">The file has a later version, or the device failed.</exception>
     public void Verify()
     {
-        while (_offset < _end)
+        while (_offset < _endOffset)
             FillOrFlushBuffer();
         RequireChecksum(_file, _checksum);
         if (Header.Version != CheckpointHeader.CurrentVersion)
@@ -67,24 +67,24 @@ internal sealed class CheckpointReader : CheckpointStream
     // Fills the whole destination, as a file does. Code that ignores the count would otherwise fail only once its state outgrows the buffer.
     public override int Read(Span<byte> buffer)
     {
-        int total = 0;
-        while (total < buffer.Length && (!_unread.IsEmpty || _offset < _end))
+        int totalBytesRead = 0;
+        while (totalBytesRead < buffer.Length && (!_unreadBytes.IsEmpty || _offset < _endOffset))
         {
-            if (_unread.IsEmpty)
+            if (_unreadBytes.IsEmpty)
                 FillOrFlushBuffer();
-            int count = Math.Min(buffer.Length - total, _unread.Length);
-            _unread.Span[..count].CopyTo(buffer[total..]);
-            _unread = _unread[count..];
-            total += count;
+            int count = Math.Min(buffer.Length - totalBytesRead, _unreadBytes.Length);
+            _unreadBytes.Span[..count].CopyTo(buffer[totalBytesRead..]);
+            _unreadBytes = _unreadBytes[count..];
+            totalBytesRead += count;
         }
-        return total;
+        return totalBytesRead;
     }
 
     protected override void FillOrFlushBufferCore()
     {
-        Memory<byte> piece = _buffer.AsMemory(0, (int)Math.Min(BufferBytes, _end - _offset));
-        _file.ReadExactly(_offset, piece.Span);
-        _checksum = Crc32C.Compute(_checksum, piece.Span);
-        (_unread, _offset) = (piece, _offset + piece.Length);
+        Memory<byte> chunk = _buffer.AsMemory(0, (int)Math.Min(BufferBytes, _endOffset - _offset));
+        _file.ReadExactly(_offset, chunk.Span);
+        _checksum = Crc32C.Compute(_checksum, chunk.Span);
+        (_unreadBytes, _offset) = (chunk, _offset + chunk.Length);
     }
 }

@@ -8,32 +8,32 @@ internal static class AppliedIndexFrameCodec
 {
     private const int ItemBytes = 16;
 
-    public static void Add(FrameBuffer frames, IReadOnlyList<(GroupId Group, LogIndex Applied)> progress)
+    public static void Add(FrameBuffer frames, IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes)
     {
-        frames.Begin();
-        foreach ((GroupId group, LogIndex applied) in progress)
+        frames.BeginFrame();
+        foreach ((GroupId group, LogIndex appliedIndex) in appliedIndexes)
         {
             Span<byte> item = frames.GetSpan(ItemBytes);
             BinaryPrimitives.WriteInt64LittleEndian(item, group.Value);
-            BinaryPrimitives.WriteInt64LittleEndian(item[8..], applied.Value);
+            BinaryPrimitives.WriteInt64LittleEndian(item[8..], appliedIndex.Value);
             frames.Advance(ItemBytes);
         }
-        frames.End(FrameKind.Progress);
+        frames.EndFrame(FrameKind.Progress);
     }
 
     /// <summary>Returns false if the body is malformed.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> body, List<(GroupId Group, LogIndex Applied)> progress)
+    public static bool TryRead(ReadOnlySpan<byte> body, List<(GroupId Group, LogIndex Applied)> appliedIndexes)
     {
-        progress.Clear();
+        appliedIndexes.Clear();
         if (body.Length % ItemBytes != 0)
             return false;
         for (; body.Length > 0; body = body[ItemBytes..])
         {
             long group = BinaryPrimitives.ReadInt64LittleEndian(body);
-            long applied = BinaryPrimitives.ReadInt64LittleEndian(body[8..]);
-            if (group < 0 || applied < 0)
+            long appliedIndex = BinaryPrimitives.ReadInt64LittleEndian(body[8..]);
+            if (group < 0 || appliedIndex < 0)
                 return false;
-            progress.Add((new GroupId(group), new LogIndex(applied)));
+            appliedIndexes.Add((new GroupId(group), new LogIndex(appliedIndex)));
         }
         return true;
     }

@@ -16,7 +16,7 @@ internal static class AttestationFrameCodec
 
     public static void Add(FrameBuffer frames, AttestationNotice message)
     {
-        frames.Begin();
+        frames.BeginFrame();
         int length = HeaderBytes + message.Digest.Length;
         Span<byte> body = frames.GetSpan(length);
         SliceNotice? slice = message as SliceNotice;
@@ -26,7 +26,7 @@ internal static class AttestationFrameCodec
         BinaryPrimitives.WriteInt64LittleEndian(body[25..], slice?.Incarnation ?? 0);
         message.Digest.Span.CopyTo(body[HeaderBytes..]);
         frames.Advance(length);
-        frames.End(FrameKind.Attestation);
+        frames.EndFrame(FrameKind.Attestation);
     }
 
     /// <summary>Decodes a body and copies the digest. Returns null if the body is malformed.</summary>

@@ -13,12 +13,12 @@ internal static class DatagramFrameCodec
 
     public static void Add(FrameBuffer frames, GroupId group, ReadOnlySpan<byte> datagram)
     {
-        frames.Begin();
+        frames.BeginFrame();
         Span<byte> body = frames.GetSpan(HeaderBytes + datagram.Length);
         BinaryPrimitives.WriteInt64LittleEndian(body, group.Value);
         datagram.CopyTo(body[HeaderBytes..]);
         frames.Advance(HeaderBytes + datagram.Length);
-        frames.End(FrameKind.Datagram);
+        frames.EndFrame(FrameKind.Datagram);
     }
 
     /// <summary>Decodes a body and copies the datagram. Returns null if the body is malformed.</summary>

@@ -46,7 +46,7 @@ internal sealed class HandshakeRequest
 
     public byte VersionMax { get; init; } = WireFormat.VersionMax;
 
-    public byte Features { get; init; }
+    public byte FeatureFlags { get; init; }
 
     /// <summary>The sender's address, so that a node that does not know the sender can connect back. Empty if the sender does not know it.</summary>
     public string Address { get; init; } = "";
@@ -65,14 +65,14 @@ internal sealed class HandshakeRequest
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), To.Value);
         body[16] = VersionMin;
         body[17] = VersionMax;
-        body[18] = Features;
+        body[18] = FeatureFlags;
         body[19] = (byte)Purpose;
         body[20] = (byte)ClusterId.Length;
         Encoding.ASCII.GetBytes(ClusterId, body.AsSpan(FixedBytes));
-        Span<byte> rest = body.AsSpan(FixedBytes + ClusterId.Length);
-        rest[0] = (byte)Address.Length;
-        Encoding.ASCII.GetBytes(Address, rest[1..]);
-        LogFormatRangeCodec.Write(rest[(1 + Address.Length)..], Formats);
+        Span<byte> bytesAfterClusterId = body.AsSpan(FixedBytes + ClusterId.Length);
+        bytesAfterClusterId[0] = (byte)Address.Length;
+        Encoding.ASCII.GetBytes(Address, bytesAfterClusterId[1..]);
+        LogFormatRangeCodec.Write(bytesAfterClusterId[(1 + Address.Length)..], Formats);
         MemberIdentityInfo.Write(body.AsSpan(identityOffset), IdentityInfo);
         return body;
     }
@@ -83,32 +83,34 @@ internal sealed class HandshakeRequest
         if (body.Length is < FixedBytes or > BytesMax)
             return null;
         byte[] bytes = body.ToArray();
-        long from = BinaryPrimitives.ReadInt64LittleEndian(bytes);
-        long to = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8));
-        int nameBytes = bytes[20];
-        bool isForAnyMember = to == 0
+        long senderId = BinaryPrimitives.ReadInt64LittleEndian(bytes);
+        long recipientId = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8));
+        int clusterIdBytes = bytes[20];
+        bool isForAnyMember = recipientId == 0
             && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator;
-        if (nameBytes > bytes.Length - FixedBytes || from < 1 || (to < 1 && !isForAnyMember) || bytes[16] > bytes[17])
+        if (clusterIdBytes > bytes.Length - FixedBytes || senderId < 1 || (recipientId < 1 && !isForAnyMember) || bytes[16] > bytes[17])
             return null;
-        ReadOnlySpan<byte> rest = bytes.AsSpan(FixedBytes + nameBytes);
-        int addressBytes = rest.IsEmpty ? 0 : rest[0];
-        if (addressBytes > 0 && addressBytes >= rest.Length)
+        ReadOnlySpan<byte> bytesAfterClusterId = bytes.AsSpan(FixedBytes + clusterIdBytes);
+        int addressBytes = bytesAfterClusterId.IsEmpty ? 0 : bytesAfterClusterId[0];
+        if (addressBytes > 0 && addressBytes >= bytesAfterClusterId.Length)
             return null;
-        ReadOnlySpan<byte> tail = rest.IsEmpty ? rest : rest[(1 + addressBytes)..];
-        if (LogFormatRangeCodec.Read(tail) is not { } formats)
+        ReadOnlySpan<byte> bytesAfterAddress = bytesAfterClusterId.IsEmpty ? bytesAfterClusterId : bytesAfterClusterId[(1 + addressBytes)..];
+        if (LogFormatRangeCodec.Read(bytesAfterAddress) is not { } formats)
             return null;
-        if (!MemberIdentityInfo.TryRead(tail.IsEmpty ? tail : tail[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? identityInfo))
+        if (!MemberIdentityInfo.TryRead(bytesAfterAddress.IsEmpty
+            ? bytesAfterAddress
+            : bytesAfterAddress[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? identityInfo))
             return null;
         return new HandshakeRequest
         {
-            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedBytes, nameBytes)),
-            From = new NodeId(from),
-            To = new NodeId(to),
+            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedBytes, clusterIdBytes)),
+            From = new NodeId(senderId),
+            To = new NodeId(recipientId),
             VersionMin = bytes[16],
             VersionMax = bytes[17],
-            Features = bytes[18],
+            FeatureFlags = bytes[18],
             Purpose = (ConnectionPurpose)bytes[19],
-            Address = addressBytes == 0 ? "" : Encoding.ASCII.GetString(rest.Slice(1, addressBytes)),
+            Address = addressBytes == 0 ? "" : Encoding.ASCII.GetString(bytesAfterClusterId.Slice(1, addressBytes)),
             Formats = formats,
             IdentityInfo = identityInfo,
         };

@@ -4,21 +4,21 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>The response to an accepted hello, with the negotiated version and features.</summary>
 /// <param name="Version">The highest version that both sides support.</param>
-/// <param name="Features">The features offered in the hello that the acceptor supports too.</param>
+/// <param name="FeatureFlags">The features offered in the hello that the acceptor supports too.</param>
 /// <param name="Formats">The log formats that the acceptor's build supports.</param>
 /// <param name="IdentityInfo">The acceptor's statement about its process and its directory, or null if its build sends none.</param>
 /// <remarks>
 /// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="LogFormatRangeCodec"/>), then the <see cref="MemberIdentityInfo"/>. Earlier
 /// builds omit one or both of the last two. Trailing bytes are ignored, so that later versions can append fields.
 /// </remarks>
-internal readonly record struct HandshakeResponse(byte Version, byte Features, LogFormatRange Formats, MemberIdentityInfo? IdentityInfo = null)
+internal readonly record struct HandshakeResponse(byte Version, byte FeatureFlags, LogFormatRange Formats, MemberIdentityInfo? IdentityInfo = null)
 {
     private const int FixedBytes = 2;
 
     public byte[] Encode()
     {
         byte[] body = new byte[FixedBytes + LogFormatRangeCodec.EncodedBytes + MemberIdentityInfo.EncodedSize(IdentityInfo)];
-        (body[0], body[1]) = (Version, Features);
+        (body[0], body[1]) = (Version, FeatureFlags);
         LogFormatRangeCodec.Write(body.AsSpan(FixedBytes), Formats);
         MemberIdentityInfo.Write(body.AsSpan(FixedBytes + LogFormatRangeCodec.EncodedBytes), IdentityInfo);
         return body;
@@ -29,9 +29,10 @@ internal readonly record struct HandshakeResponse(byte Version, byte Features, L
     {
         if (body.Length < FixedBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)
             return null;
-        ReadOnlySpan<byte> rest = body[FixedBytes..];
-        return LogFormatRangeCodec.Read(rest) is { } formats
-            && MemberIdentityInfo.TryRead(rest.IsEmpty ? rest : rest[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? info)
+        ReadOnlySpan<byte> remainingBytes = body[FixedBytes..];
+        return LogFormatRangeCodec.Read(remainingBytes) is { } formats
+            && MemberIdentityInfo.TryRead(
+                remainingBytes.IsEmpty ? remainingBytes : remainingBytes[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? info)
                 ? new HandshakeResponse(body[0], body[1], formats, info)
                 : null;
     }

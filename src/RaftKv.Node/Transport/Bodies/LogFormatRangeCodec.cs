@@ -20,15 +20,15 @@ internal static class LogFormatRangeCodec
     }
 
     /// <summary>Reads the field from the rest of a body. Returns null if it is not a valid range.</summary>
-    public static LogFormatRange? Read(ReadOnlySpan<byte> rest)
+    public static LogFormatRange? Read(ReadOnlySpan<byte> source)
     {
-        if (rest.IsEmpty)
+        if (source.IsEmpty)
             return LogFormatRange.First;
-        if (rest.Length < EncodedBytes)
+        if (source.Length < EncodedBytes)
             return null;
         LogFormatRange formats = new(
-            new LogFormat(BinaryPrimitives.ReadUInt16LittleEndian(rest), BinaryPrimitives.ReadUInt16LittleEndian(rest[2..])),
-            new LogFormat(BinaryPrimitives.ReadUInt16LittleEndian(rest[4..]), BinaryPrimitives.ReadUInt16LittleEndian(rest[6..])));
+            new LogFormat(BinaryPrimitives.ReadUInt16LittleEndian(source), BinaryPrimitives.ReadUInt16LittleEndian(source[2..])),
+            new LogFormat(BinaryPrimitives.ReadUInt16LittleEndian(source[4..]), BinaryPrimitives.ReadUInt16LittleEndian(source[6..])));
         return formats.IsValid ? formats : null;
     }
 }

@@ -21,7 +21,7 @@ internal static class LogRepairFrameCodec
 
     public static void Add(FrameBuffer frames, RepairNotice message)
     {
-        frames.Begin();
+        frames.BeginFrame();
         (byte kind, LogHole? hole) = message switch
         {
             RepairAsk request => (RequestKind, request.Hole),
@@ -31,15 +31,15 @@ internal static class LogRepairFrameCodec
         Span<byte> header = frames.GetSpan(HeaderBytes + MissingRangeBytes);
         header[0] = kind;
         BinaryPrimitives.WriteInt64LittleEndian(header[1..], message.Group.Value);
-        if (hole is { } missing)
-            Write(header[HeaderBytes..], missing);
+        if (hole is { } missingRange)
+            Write(header[HeaderBytes..], missingRange);
         frames.Advance(HeaderBytes + (hole is null ? 0 : MissingRangeBytes));
         if (message is RepairAnswer repairResponse)
         {
             foreach (Entry entry in repairResponse.Entries.Span)
                 Add(frames, entry);
         }
-        frames.End(FrameKind.Repair);
+        frames.EndFrame(FrameKind.Repair);
     }
 
     /// <summary>Decodes a body and copies the payloads. Returns null if the body is malformed.</summary>
@@ -80,12 +80,12 @@ internal static class LogRepairFrameCodec
 
     private static LogHole? ReadHole(ReadOnlySpan<byte> bytes)
     {
-        long first = BinaryPrimitives.ReadInt64LittleEndian(bytes);
-        long last = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
-        if (first < 1 || last < first || LogPositionCodec.Read(bytes[16..]) is not { } anchor)
+        long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes);
+        long lastIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
+        if (firstIndex < 1 || lastIndex < firstIndex || LogPositionCodec.Read(bytes[16..]) is not { } anchor)
             return null;
-        bool isAnchorValid = anchor.Index.Value >= last && anchor.Index.Value - last <= 1;
-        return isAnchorValid ? new LogHole(new LogIndex(first), new LogIndex(last), anchor) : null;
+        bool isAnchorValid = anchor.Index.Value >= lastIndex && anchor.Index.Value - lastIndex <= 1;
+        return isAnchorValid ? new LogHole(new LogIndex(firstIndex), new LogIndex(lastIndex), anchor) : null;
     }
 
     private static bool TryReadEntries(ReadOnlySpan<byte> bytes, out List<Entry> entries)

@@ -17,7 +17,7 @@ internal readonly record struct MemberDataSummary(long CreatedAtUnixSeconds, lon
 
     /// <summary>Extracts the history from a statement. Returns null for earlier builds.</summary>
     public static MemberDataSummary? Of(MemberIdentityInfo identityInfo) =>
-        identityInfo.Groups is [.., { Group.Value: RevisionPseudoGroupId or LogIndexPseudoGroupId } row]
-            ? new MemberDataSummary(row.Identity, row.Incarnation, row.Group.Value == RevisionPseudoGroupId)
+        identityInfo.Groups is [.., { Group.Value: RevisionPseudoGroupId or LogIndexPseudoGroupId } pseudoGroup]
+            ? new MemberDataSummary(pseudoGroup.Identity, pseudoGroup.Incarnation, pseudoGroup.Group.Value == RevisionPseudoGroupId)
             : null;
 }

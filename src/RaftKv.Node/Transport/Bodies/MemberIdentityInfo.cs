@@ -21,11 +21,11 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     /// <summary>Adds a frame with an updated statement.</summary>
     public static void AddFrame(FrameBuffer frames, MemberIdentityInfo info)
     {
-        frames.Begin();
+        frames.BeginFrame();
         int length = EncodedSize(info);
         Write(frames.GetSpan(length), info);
         frames.Advance(length);
-        frames.End(FrameKind.IdentityUpdate);
+        frames.EndFrame(FrameKind.IdentityUpdate);
     }
 
     public static int EncodedSize(MemberIdentityInfo? info) => info is null ? 0 : FixedBytes + info.Groups.Count * GroupBytes;
@@ -47,23 +47,23 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     }
 
     /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> rest, out MemberIdentityInfo? info)
+    public static bool TryRead(ReadOnlySpan<byte> source, out MemberIdentityInfo? info)
     {
         info = null;
-        if (rest.IsEmpty)
+        if (source.IsEmpty)
             return true;
-        if (rest.Length < FixedBytes || rest.Length < FixedBytes + rest[sizeof(long)] * GroupBytes)
+        if (source.Length < FixedBytes || source.Length < FixedBytes + source[sizeof(long)] * GroupBytes)
             return false;
-        GroupIdentityInfo[] groups = new GroupIdentityInfo[rest[sizeof(long)]];
+        GroupIdentityInfo[] groups = new GroupIdentityInfo[source[sizeof(long)]];
         for (int i = 0; i < groups.Length; i++)
         {
-            ReadOnlySpan<byte> group = rest[(FixedBytes + i * GroupBytes)..];
+            ReadOnlySpan<byte> group = source[(FixedBytes + i * GroupBytes)..];
             groups[i] = new GroupIdentityInfo(
                 new GroupId(BinaryPrimitives.ReadInt64LittleEndian(group)),
                 BinaryPrimitives.ReadInt64LittleEndian(group[8..]),
                 BinaryPrimitives.ReadInt64LittleEndian(group[16..]));
         }
-        info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(rest), groups);
+        info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(source), groups);
         return true;
     }
 }

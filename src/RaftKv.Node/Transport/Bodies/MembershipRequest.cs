@@ -43,9 +43,9 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
             return null;
         long group = BinaryPrimitives.ReadInt64LittleEndian(body);
         NodeId node = new(BinaryPrimitives.ReadInt64LittleEndian(body[9..]));
-        NodeId replaced = new(BinaryPrimitives.ReadInt64LittleEndian(body[17..]));
+        NodeId replacedMember = new(BinaryPrimitives.ReadInt64LittleEndian(body[17..]));
         string? address = body[25] == 0 ? null : Encoding.ASCII.GetString(body[FixedBytes..]);
-        MembershipChange? change = MembershipChange.FromWire(body[8], node, address, replaced);
+        MembershipChange? change = MembershipChange.FromWire(body[8], node, address, replacedMember);
         return group < 0 || change is null ? null : new MembershipRequest(new GroupId(group), change);
     }
 }

@@ -10,16 +10,16 @@ namespace RaftKv.Node.Transport;
 internal sealed class CertificateMonitor
 {
     /// <summary>How often the owner calls <see cref="CloseUntrustedConnections"/>.</summary>
-    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<VerifiedChain, Action<string>> _closeActions = [];
 
     /// <summary>Starts to monitor a connection.</summary>
-    /// <param name="verified">Why its peer was trusted.</param>
+    /// <param name="verifiedChain">Why its peer was trusted.</param>
     /// <param name="close">Closes the connection with a reason. It is called at most once, on any thread.</param>
-    public void Add(VerifiedChain verified, Action<string> close) => _closeActions[verified] = close;
+    public void Add(VerifiedChain verifiedChain, Action<string> close) => _closeActions[verifiedChain] = close;
 
-    public void Remove(VerifiedChain verified) => _closeActions.TryRemove(verified, out _);
+    public void Remove(VerifiedChain verifiedChain) => _closeActions.TryRemove(verifiedChain, out _);
 
     /// <summary>Closes the connections that the current settings no longer admit.</summary>
     /// <param name="inboundRoots">The certificates that are trusted for incoming connections.</param>
@@ -27,21 +27,22 @@ internal sealed class CertificateMonitor
     /// <param name="policy">Knows the revoked certificates.</param>
     public void CloseUntrustedConnections(X509Certificate2Collection inboundRoots, X509Certificate2Collection outboundRoots, TlsPolicy policy)
     {
-        VerifiedChain[] open = [.. _closeActions.Keys];
-        foreach (VerifiedChain verified in open.Where(
+        VerifiedChain[] openConnectionChains = [.. _closeActions.Keys];
+        foreach (VerifiedChain verifiedChain in openConnectionChains.Where(
             item => item.TrustAnchor is { } anchor && !Contains(item.IsOutbound ? outboundRoots : inboundRoots, anchor)))
-            Close(verified, "its certificate authority is no longer trusted");
+            Close(verifiedChain, "its certificate authority is no longer trusted");
         // This comes last, because it throws if the revocation list is unreadable.
-        foreach (string serial in policy.FindRevoked?.Invoke(open.SelectMany(static item => item.Serials).Distinct()) ?? [])
+        foreach (string serial in policy.FindRevokedSerials?.Invoke(openConnectionChains.SelectMany(static item => item.SerialNumbers).Distinct())
+            ?? [])
         {
-            foreach (VerifiedChain verified in open.Where(item => item.Serials.Contains(serial)))
-                Close(verified, $"certificate serial {serial} revoked");
+            foreach (VerifiedChain verifiedChain in openConnectionChains.Where(item => item.SerialNumbers.Contains(serial)))
+                Close(verifiedChain, $"certificate serial {serial} revoked");
         }
     }
 
-    private void Close(VerifiedChain verified, string reason)
+    private void Close(VerifiedChain verifiedChain, string reason)
     {
-        if (_closeActions.TryRemove(verified, out Action<string>? close))
+        if (_closeActions.TryRemove(verifiedChain, out Action<string>? close))
             close(reason);
     }
 
@@ -58,7 +59,7 @@ internal sealed class CertificateMonitor
             .FirstOrDefault(certificate => needsAnchor && Contains(chain.ChainPolicy.CustomTrustStore, certificate));
 
         /// <summary>The serial numbers that a revocation list can contain: those of all certificates except the root.</summary>
-        public string[] Serials { get; } =
+        public string[] SerialNumbers { get; } =
             [.. chain.ChainElements.Take(Math.Max(1, chain.ChainElements.Count - 1)).Select(static element => element.Certificate.SerialNumber)];
     }
 }

@@ -52,24 +52,24 @@ internal static class CertificateUtilities
     /// <inheritdoc cref="ReadWithKey"/>
     public static SslClientAuthenticationOptions CreateClientTlsOptions(string? trustedPath, string? certificatePath, string? keyPath)
     {
-        SslClientAuthenticationOptions tls = new();
+        SslClientAuthenticationOptions tlsOptions = new();
         if (certificatePath is not null)
         {
             (X509Certificate2 certificate, X509Certificate2Collection intermediates) = ReadWithKey(certificatePath, keyPath ?? certificatePath);
-            tls.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
+            tlsOptions.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
         }
         if (trustedPath is null)
-            return tls;
-        tls.CertificateChainPolicy = CreateTrustPolicy(ReadRoots(trustedPath));
+            return tlsOptions;
+        tlsOptions.CertificateChainPolicy = CreateTrustPolicy(ReadRoots(trustedPath));
         // A server that omits its intermediates may provide a URL for them in its certificate.
-        tls.CertificateChainPolicy.DisableCertificateDownloads = false;
-        tls.RemoteCertificateValidationCallback = static (_, presented, chain, errors) =>
+        tlsOptions.CertificateChainPolicy.DisableCertificateDownloads = false;
+        tlsOptions.RemoteCertificateValidationCallback = static (_, peerCertificate, chain, errors) =>
         {
-            string? reason = FindTrustError(presented, chain, errors)
+            string? reason = FindTrustError(peerCertificate, chain, errors)
                 ?? (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? "its certificate is for other host names" : null);
             return reason is null ? true : throw new AuthenticationException($"The server is not trusted: {reason}.");
         };
-        return tls;
+        return tlsOptions;
     }
 
     /// <exception cref="CryptographicException">The file contains no certificate.</exception>
@@ -99,12 +99,12 @@ internal static class CertificateUtilities
     /// <summary>Returns why the peer's certificate is not trusted, or null if it is. Host names are not checked.</summary>
     public static string? FindTrustError(X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
-        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 presented)
+        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 peerCertificate)
             return "it presented no certificate";
         if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
             return null;
         X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : ChainErrors(chain);
-        return flags == X509ChainStatusFlags.NoError ? null : Describe(presented, flags);
+        return flags == X509ChainStatusFlags.NoError ? null : Describe(peerCertificate, flags);
     }
 
     // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
@@ -120,7 +120,8 @@ internal static class CertificateUtilities
             if (!chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)))
                 continue;
             // Also include the errors that are reported only for the chain as a whole.
-            X509ChainStatusFlags errorsAboveAnchor = CombineFlags(chain.ChainElements.Skip(index + 1).SelectMany(later => later.ChainElementStatus));
+            X509ChainStatusFlags errorsAboveAnchor = CombineFlags(
+                chain.ChainElements.Skip(index + 1).SelectMany(issuerElement => issuerElement.ChainElementStatus));
             return (flags | (CombineFlags(chain.ChainStatus) & ~errorsAboveAnchor)) & ~MissingRootFlags;
         }
         return flags | X509ChainStatusFlags.PartialChain;
@@ -130,16 +131,16 @@ internal static class CertificateUtilities
         statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, status) => all | status.Status);
 
     // An invalid signature means that another root with the same name has issued the certificate.
-    private static string Describe(X509Certificate2 presented, X509ChainStatusFlags flags)
+    private static string Describe(X509Certificate2 peerCertificate, X509ChainStatusFlags flags)
     {
-        const X509ChainStatusFlags Untrusted = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain
+        const X509ChainStatusFlags UntrustedFlags = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain
             | X509ChainStatusFlags.NotSignatureValid;
-        if ((flags & Untrusted) != 0)
+        if ((flags & UntrustedFlags) != 0)
             return "its certificate does not lead to a trusted root";
         if (flags.HasFlag(X509ChainStatusFlags.NotTimeValid))
         {
             return "its certificate, or one in its chain, is not valid now; "
-                + $"its own is valid from {presented.NotBefore.ToUniversalTime():u} to {presented.NotAfter.ToUniversalTime():u}";
+                + $"its own is valid from {peerCertificate.NotBefore.ToUniversalTime():u} to {peerCertificate.NotAfter.ToUniversalTime():u}";
         }
         return $"its certificate is invalid: {flags}";
     }

@@ -16,13 +16,13 @@ public sealed class PemCertificateSource : ICertificateSource
     private readonly string _certificatePath;
     private readonly string _keyPath;
     private readonly string _rootsPath;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _clock;
     private readonly ILogger _logger;
-    private readonly bool _acceptsUnnamed;
-    private TransportCertificates _current;
-    private string _fingerprint;
-    private string? _failure;
-    private long _checkedAt;
+    private readonly bool _acceptsCertificatesWithoutMemberUri;
+    private TransportCertificates _currentCertificates;
+    private string _filesHash;
+    private string? _reloadError;
+    private long _lastCheckTimestamp;
 
     /// <summary>Reads the files.</summary>
     /// <param name="certificatePath">The member's certificate, optionally followed by intermediate certificates.</param>
@@ -35,7 +35,7 @@ public sealed class PemCertificateSource : ICertificateSource
         string certificatePath, string keyPath, string rootsPath, TimeProvider? time = null, ILogger? logger = null)
     {
         (_certificatePath, _keyPath, _rootsPath) = (certificatePath, keyPath, rootsPath);
-        _time = time ?? TimeProvider.System;
+        _clock = time ?? TimeProvider.System;
         _logger = logger ?? NullLogger.Instance;
         if ((SecretFileValidator.FindError("The certificate file", certificatePath) ?? SecretFileValidator.FindError("The key file", keyPath)
             ?? SecretFileValidator.FindError("The file of trusted roots", rootsPath)) is { } error)
@@ -44,14 +44,14 @@ public sealed class PemCertificateSource : ICertificateSource
         }
         try
         {
-            _fingerprint = Fingerprint();
-            _current = Read();
+            _filesHash = ComputeFilesHash();
+            _currentCertificates = Read();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
             throw new RaftKvException(DescribeFailure(e), WriteOutcome.NotApplied, null, e) { Error = RaftKvError.InvalidOptions };
         }
-        _checkedAt = _time.GetTimestamp();
+        _lastCheckTimestamp = _clock.GetTimestamp();
     }
 
     /// <summary>How long loaded certificates are used before the files are checked again.</summary>
@@ -61,11 +61,12 @@ public sealed class PemCertificateSource : ICertificateSource
     /// <inheritdoc cref="TransportCertificates.AcceptsUnnamed"/>
     public bool AcceptsUnnamed
     {
-        get => _acceptsUnnamed;
+        get => _acceptsCertificatesWithoutMemberUri;
         init
         {
-            _acceptsUnnamed = value;
-            _current = CreateCertificates(_current.Certificate, _current.Intermediates, _current.TrustedRoots);
+            _acceptsCertificatesWithoutMemberUri = value;
+            _currentCertificates = CreateCertificates(
+                _currentCertificates.Certificate, _currentCertificates.Intermediates, _currentCertificates.TrustedRoots);
         }
     }
 
@@ -74,31 +75,32 @@ public sealed class PemCertificateSource : ICertificateSource
     {
         lock (_lock)
         {
-            if (_time.GetElapsedTime(_checkedAt) < LookInterval)
-                return _current;
-            _checkedAt = _time.GetTimestamp();
+            if (_clock.GetElapsedTime(_lastCheckTimestamp) < LookInterval)
+                return _currentCertificates;
+            _lastCheckTimestamp = _clock.GetTimestamp();
             try
             {
-                string fingerprint = Fingerprint();
-                if (fingerprint != _fingerprint)
+                string filesHash = ComputeFilesHash();
+                if (filesHash != _filesHash)
                 {
-                    (_current, _fingerprint) = (Read(), fingerprint);
+                    (_currentCertificates, _filesHash) = (Read(), filesHash);
                     NodeLog.CertificatesReloaded(
-                        _logger, _certificatePath, CertificateUtilities.Summarize(_current.Certificate, _current.TrustedRoots));
+                        _logger, _certificatePath,
+                        CertificateUtilities.Summarize(_currentCertificates.Certificate, _currentCertificates.TrustedRoots));
                 }
-                _failure = null;
+                _reloadError = null;
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
             {
-                if (_failure != e.Message)
+                if (_reloadError != e.Message)
                     NodeLog.CertificatesKept(_logger, DescribeFailure(e));
-                _failure = e.Message;
+                _reloadError = e.Message;
             }
-            return _current;
+            return _currentCertificates;
         }
     }
 
-    private string Fingerprint() => CertificateUtilities.HashFiles(_certificatePath, _keyPath, _rootsPath);
+    private string ComputeFilesHash() => CertificateUtilities.HashFiles(_certificatePath, _keyPath, _rootsPath);
 
     private TransportCertificates Read()
     {
@@ -108,7 +110,13 @@ public sealed class PemCertificateSource : ICertificateSource
 
     private TransportCertificates CreateCertificates(
         X509Certificate2 certificate, X509Certificate2Collection intermediates, X509Certificate2Collection roots) =>
-        new() { Certificate = certificate, Intermediates = intermediates, TrustedRoots = roots, AcceptsUnnamed = _acceptsUnnamed };
+        new()
+        {
+            Certificate = certificate,
+            Intermediates = intermediates,
+            TrustedRoots = roots,
+            AcceptsUnnamed = _acceptsCertificatesWithoutMemberUri,
+        };
 
     private string DescribeFailure(Exception error) =>
         $"The certificates in {_certificatePath}, {_keyPath} and {_rootsPath} cannot be used: {error.Message}";

@@ -12,10 +12,10 @@ namespace RaftKv;
 internal static class TlsKeyImporter
 {
     // A source is asked for its certificate at every connection. Its key is imported only once.
-    private static readonly ConditionalWeakTable<X509Certificate2, X509Certificate2> _copies = [];
+    private static readonly ConditionalWeakTable<X509Certificate2, X509Certificate2> _importedCopyByOriginal = [];
 
     // Finalizers do not run at exit, so the key files of certificates that are still alive are deleted from here.
-    private static readonly Lazy<ConditionalWeakTable<X509Certificate2, object?>> _imported = new(CreateExitCleanupTable);
+    private static readonly Lazy<ConditionalWeakTable<X509Certificate2, object?>> _certificatesToDisposeOnExit = new(CreateExitCleanupTable);
 
     /// <summary>The certificate itself if TLS can use its key, otherwise a copy. The caller must not dispose of the copy.</summary>
     /// <exception cref="CryptographicException">The key cannot be exported, or no key store accepts it.</exception>
@@ -23,22 +23,22 @@ internal static class TlsKeyImporter
     {
         if (!OperatingSystem.IsWindows() || !HasEphemeralKey(certificate))
             return certificate;
-        return _copies.GetValue(certificate, static original => Import(original, Load));
+        return _importedCopyByOriginal.GetValue(certificate, static original => Import(original, Load));
     }
 
     /// <summary>Imports into the user's key store, or the machine's if no user profile is loaded, as on App Service and in some IIS pools.</summary>
     internal static X509Certificate2 Import(X509Certificate2 certificate, Func<byte[], X509KeyStorageFlags, X509Certificate2> load)
     {
-        byte[] exported = certificate.Export(X509ContentType.Pkcs12);
+        byte[] pkcs12Bytes = certificate.Export(X509ContentType.Pkcs12);
         try
         {
-            return load(exported, X509KeyStorageFlags.UserKeySet);
+            return load(pkcs12Bytes, X509KeyStorageFlags.UserKeySet);
         }
         catch (CryptographicException userError)
         {
             try
             {
-                return load(exported, X509KeyStorageFlags.MachineKeySet);
+                return load(pkcs12Bytes, X509KeyStorageFlags.MachineKeySet);
             }
             catch (CryptographicException machineError)
             {
@@ -51,14 +51,14 @@ internal static class TlsKeyImporter
         }
         finally
         {
-            CryptographicOperations.ZeroMemory(exported);
+            CryptographicOperations.ZeroMemory(pkcs12Bytes);
         }
     }
 
-    private static X509Certificate2 Load(byte[] exported, X509KeyStorageFlags store)
+    private static X509Certificate2 Load(byte[] pkcs12Bytes, X509KeyStorageFlags storageFlags)
     {
-        X509Certificate2 copy = X509CertificateLoader.LoadPkcs12(exported, null, store);
-        _imported.Value.Add(copy, null);
+        X509Certificate2 copy = X509CertificateLoader.LoadPkcs12(pkcs12Bytes, null, storageFlags);
+        _certificatesToDisposeOnExit.Value.Add(copy, null);
         return copy;
     }
 

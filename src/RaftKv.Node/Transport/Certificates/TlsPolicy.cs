@@ -26,5 +26,5 @@ public sealed class TlsPolicy
     /// <summary>
     /// Takes distinct serial numbers in hexadecimal, and returns those that are revoked. It is called periodically for open connections.
     /// </summary>
-    internal Func<IEnumerable<string>, IEnumerable<string>>? FindRevoked { get; init; }
+    internal Func<IEnumerable<string>, IEnumerable<string>>? FindRevokedSerials { get; init; }
 }

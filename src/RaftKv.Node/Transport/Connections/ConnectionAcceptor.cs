@@ -23,17 +23,17 @@ internal sealed class ConnectionAcceptor(
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.5);
 
     private readonly WireFormat _handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
-    private readonly TlsHandshake _tls = new(options);
+    private readonly TlsHandshake _tlsHandshake = new(options);
     private readonly SharedSecretHandshake _secretHandshake = new(options);
     private readonly Lock _lock = new();
 
     // Connections that have not completed the handshake, oldest first. Beyond HalfOpenMax the oldest is closed, so a flood of them cannot keep a
     // member out.
-    private readonly LinkedList<PeerConnection> _halfOpen = [];
+    private readonly LinkedList<PeerConnection> _handshakingConnections = [];
 
     // A peer's new message connection closes its old one, which would otherwise stay open forever after the peer's machine has crashed. The snapshot
     // server limits the number of snapshot connections.
-    private readonly List<(NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection)> _established = [];
+    private readonly List<(NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection)> _establishedConnections = [];
 
     /// <summary>Accepts connections until the transport stops. Each connection gets a thread.</summary>
     public void Run(CancellationToken stopping)
@@ -44,14 +44,14 @@ internal sealed class ConnectionAcceptor(
             {
                 if (options.ConnectionProvider is { } provider)
                 {
-                    PeerConnection provided = ConnectionProviderAdapter.Accept(provider, stopping);
-                    StartHandshake(provided, provided.LocalAddress ?? new IPEndPoint(IPAddress.Any, 0), stopping);
+                    PeerConnection providedConnection = ConnectionProviderAdapter.Accept(provider, stopping);
+                    StartHandshake(providedConnection, providedConnection.LocalAddress ?? new IPEndPoint(IPAddress.Any, 0), stopping);
                     continue;
                 }
                 // Closing a socket does not interrupt an accept on every system, so wait with a timeout.
-                List<Socket> ready = [.. options.Listeners];
-                Socket.Select(ready, null, null, PollInterval);
-                foreach (Socket listener in ready)
+                List<Socket> readyListeners = [.. options.Listeners];
+                Socket.Select(readyListeners, null, null, PollInterval);
+                foreach (Socket listener in readyListeners)
                     Accept(listener, stopping);
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException or IOException or OperationCanceledException)
@@ -71,7 +71,7 @@ internal sealed class ConnectionAcceptor(
     {
         lock (_lock)
         {
-            foreach ((NodeId peer, _, PeerConnection connection) in _established)
+            foreach ((NodeId peer, _, PeerConnection connection) in _establishedConnections)
             {
                 if (!isPeer(peer))
                     connection.Close(RemovedReason);
@@ -85,11 +85,11 @@ internal sealed class ConnectionAcceptor(
     /// Called when a peer is reachable again. If its build has no keepalive, its own connection may wait minutes for the kernel's next
     /// retransmission. Closing that connection makes the peer reconnect now.
     /// </summary>
-    public void CloseIdle(NodeId peer)
+    public void CloseIdleConnections(NodeId peer)
     {
         lock (_lock)
         {
-            foreach ((NodeId from, ConnectionPurpose purpose, PeerConnection connection) in _established)
+            foreach ((NodeId from, ConnectionPurpose purpose, PeerConnection connection) in _establishedConnections)
             {
                 if (from == peer && purpose == ConnectionPurpose.Messages && connection.IdleTime >= options.SilenceTimeout / 2)
                     connection.Close("it was idle while the member was unreachable");
@@ -120,20 +120,20 @@ internal sealed class ConnectionAcceptor(
     // Counts the connection as half open before it gets a thread. Otherwise a flood could use any number of descriptors while the threads start.
     private void StartHandshake(PeerConnection connection, EndPoint listener, CancellationToken stopping)
     {
-        LinkedListNode<PeerConnection> entry = AddHalfOpen(connection);
+        LinkedListNode<PeerConnection> entry = AddHandshakingConnection(connection);
         threads.Add(() => Serve(entry, listener, stopping));
     }
 
     private void Serve(LinkedListNode<PeerConnection> entry, EndPoint listener, CancellationToken stopping)
     {
         PeerConnection connection = entry.Value;
-        string remote = connection.Remote?.ToString() ?? "an unknown address";
+        string remoteAddress = connection.RemoteAddress?.ToString() ?? "an unknown address";
         string refusal;
         try
         {
             using CancellationTokenRegistration cancelRegistration =
                 stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("this member is stopping"), connection);
-            refusal = Serve(connection, ReadHello(entry, listener), remote, stopping);
+            refusal = Serve(connection, ReadHello(entry, listener), remoteAddress, stopping);
         }
         catch (Exception e)
         {
@@ -144,7 +144,7 @@ internal sealed class ConnectionAcceptor(
         {
             if (stopping.IsCancellationRequested || refusal.Length == 0)
                 return;
-            options.ConnectionLog.ConnectionRefused(remote, refusal);
+            options.ConnectionLog.ConnectionRefused(remoteAddress, refusal);
             receiver.ConnectionRefused();
         }
         finally
@@ -158,28 +158,29 @@ internal sealed class ConnectionAcceptor(
     {
         if (connection.HasSentRefusal)
         {
-            LinkedListNode<PeerConnection> entry = AddHalfOpen(connection);
-            connection.Linger();
-            RemoveHalfOpen(entry);
+            LinkedListNode<PeerConnection> entry = AddHandshakingConnection(connection);
+            connection.LingerBeforeClose();
+            RemoveHandshakingConnection(entry);
         }
 
         connection.Dispose();
     }
 
     // Returns why the connection was rejected, or an empty string if it ended normally.
-    private string Serve(PeerConnection connection, (HandshakeRequest?, HandshakeRefusal?) received, string remote, CancellationToken stopping)
+    private string Serve(
+        PeerConnection connection, (HandshakeRequest?, HandshakeRefusal?) helloResult, string remoteAddress, CancellationToken stopping)
     {
-        (HandshakeRequest? hello, HandshakeRefusal? refusal) = received;
+        (HandshakeRequest? hello, HandshakeRefusal? refusal) = helloResult;
         if (connection.UsedLegacySecretProof && hello?.Purpose != ConnectionPurpose.Operator)
             options.LegacyAuthentication.OnLegacyMemberSeen();
-        string? nameError = hello is null
+        string? certificateUriError = hello is null
             ? null
             : TlsHandshake.ValidateCertificateUris(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
-        refusal ??= HandshakeRefusal.Of(nameError) ?? HelloReader.Validate(hello!, options, isPeer);
-        refusal ??= duplicateCheck.Check(hello!, remote, stopping);
+        refusal ??= HandshakeRefusal.Of(certificateUriError) ?? HelloReader.Validate(hello!, options, isPeer);
+        refusal ??= duplicateCheck.Check(hello!, remoteAddress, stopping);
         if (connection.CanSend)
             Respond(connection, hello, refusal);
-        if (hello is not null && nameError is null && HelloReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
+        if (hello is not null && certificateUriError is null && HelloReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
         // With Peers, a joining replica is normally rejected at first, so that is not logged. If it stays rejected, it logs that itself.
         if (refusal is not null)
@@ -192,16 +193,16 @@ internal sealed class ConnectionAcceptor(
         }
         // These dialers may not be members, so their connections are not tracked as established.
         if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
-            return server.Serve(connection, hello.Purpose, peer, remote, stopping);
+            return server.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
         RegisterEstablished(peer, hello.Purpose, connection);
         try
         {
-            return server.Serve(connection, hello.Purpose, peer, remote, stopping);
+            return server.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
         }
         finally
         {
             lock (_lock)
-                _established.RemoveAll(other => other.Connection == connection);
+                _establishedConnections.RemoveAll(other => other.Connection == connection);
         }
     }
 
@@ -212,7 +213,7 @@ internal sealed class ConnectionAcceptor(
         {
             using ConnectionDeadline deadline = new(options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
             deadline.Start();
-            if (_tls.Accept(connection, listener) is { } tlsRefusal)
+            if (_tlsHandshake.Accept(connection, listener) is { } tlsRefusal)
                 return (null, tlsRefusal);
             if (_secretHandshake.Accept(connection) is { } refusal)
                 return (null, refusal);
@@ -220,16 +221,16 @@ internal sealed class ConnectionAcceptor(
         }
         finally
         {
-            RemoveHalfOpen(entry);
+            RemoveHandshakingConnection(entry);
         }
     }
 
-    private void RemoveHalfOpen(LinkedListNode<PeerConnection> entry)
+    private void RemoveHandshakingConnection(LinkedListNode<PeerConnection> entry)
     {
         lock (_lock)
         {
             if (entry.List is not null)
-                _halfOpen.Remove(entry);
+                _handshakingConnections.Remove(entry);
         }
     }
 
@@ -248,27 +249,27 @@ internal sealed class ConnectionAcceptor(
             HandshakeRefusal.Send(connection, _handshakeFormat, refusal.Text, refusal.Code);
             return;
         }
-        HandshakeResponse welcome = new(
-            Math.Min(hello!.VersionMax, WireFormat.VersionMax), (byte)(hello.Features & options.Features), options.Formats,
+        HandshakeResponse handshakeResponse = new(
+            Math.Min(hello!.VersionMax, WireFormat.VersionMax), (byte)(hello.FeatureFlags & options.FeatureFlags), options.Formats,
             options.IdentityTracker?.IdentityInfoFor(hello.From));
         connection.PeerIdentity = hello.IdentityInfo;
-        connection.PeerHasLeaseReads = (hello.Features & WireFormat.LeaseReadsFlag) != 0;
-        connection.Format = _handshakeFormat with { Version = welcome.Version, Features = welcome.Features };
+        connection.PeerHasLeaseReads = (hello.FeatureFlags & WireFormat.LeaseReadsFlag) != 0;
+        connection.Format = _handshakeFormat with { Version = handshakeResponse.Version, FeatureFlags = handshakeResponse.FeatureFlags };
         FrameBuffer response = new(_handshakeFormat);
-        response.Add(FrameKind.Welcome, welcome.Encode());
-        connection.Send(response.Written.Span);
+        response.Add(FrameKind.Welcome, handshakeResponse.Encode());
+        connection.Send(response.WrittenMemory.Span);
     }
 
-    private LinkedListNode<PeerConnection> AddHalfOpen(PeerConnection connection)
+    private LinkedListNode<PeerConnection> AddHandshakingConnection(PeerConnection connection)
     {
         lock (_lock)
         {
-            if (_halfOpen.Count >= options.HalfOpenMax)
+            if (_handshakingConnections.Count >= options.HalfOpenMax)
             {
-                _halfOpen.First!.Value.Close("it had not completed the handshake, and too many connections were pending");
-                _halfOpen.RemoveFirst();
+                _handshakingConnections.First!.Value.Close("it had not completed the handshake, and too many connections were pending");
+                _handshakingConnections.RemoveFirst();
             }
-            return _halfOpen.AddLast(connection);
+            return _handshakingConnections.AddLast(connection);
         }
     }
 
@@ -276,12 +277,12 @@ internal sealed class ConnectionAcceptor(
     {
         lock (_lock)
         {
-            foreach ((NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection) other in _established)
+            foreach ((NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection) other in _establishedConnections)
             {
                 if (other.Peer == peer && other.Purpose == purpose && purpose == ConnectionPurpose.Messages)
                     other.Connection.Close("it reconnected");
             }
-            _established.Add((peer, purpose, connection));
+            _establishedConnections.Add((peer, purpose, connection));
             // The peer may have been removed since it was checked.
             if (!isPeer(peer))
                 connection.Close(RemovedReason);

@@ -14,20 +14,21 @@ internal static class ConnectionProviderAdapter
     public static PeerConnection Accept(IConnectionProvider provider, CancellationToken token) =>
         WaitForConnection(() => provider.AcceptAsync(token), null, token);
 
-    private static PeerConnection WaitForConnection(Func<ValueTask<MemberConnection>> open, EndPoint? dialed, CancellationToken token)
+    private static PeerConnection WaitForConnection(Func<ValueTask<MemberConnection>> open, EndPoint? dialedAddress, CancellationToken token)
     {
-        Task<PeerConnection> opening = Task.Run(
+        Task<PeerConnection> openTask = Task.Run(
             async () =>
             {
-                MemberConnection provided = await open().ConfigureAwait(false)
+                MemberConnection providedConnection = await open().ConfigureAwait(false)
                     ?? throw new IOException("The connection provider returned null instead of a stream.");
-                return new PeerConnection(new ProviderStreamAdapter(provided.Stream), provided.RemoteAddress ?? dialed, provided.OwnAddress);
+                return new PeerConnection(new ProviderStreamAdapter(providedConnection.Stream), providedConnection.RemoteAddress
+                    ?? dialedAddress, providedConnection.OwnAddress);
             },
             CancellationToken.None);
         try
         {
-            opening.Wait(token);
-            return opening.Result;
+            openTask.Wait(token);
+            return openTask.Result;
         }
         catch (AggregateException e)
         {
@@ -36,14 +37,14 @@ internal static class ConnectionProviderAdapter
         }
         catch (OperationCanceledException)
         {
-            opening.ContinueWith(Discard, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+            openTask.ContinueWith(Discard, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
             throw;
         }
     }
 
-    private static void Discard(Task<PeerConnection> abandoned)
+    private static void Discard(Task<PeerConnection> abandonedOpenTask)
     {
-        if (abandoned.Exception is null && !abandoned.IsCanceled)
-            abandoned.Result.Dispose();
+        if (abandonedOpenTask.Exception is null && !abandonedOpenTask.IsCanceled)
+            abandonedOpenTask.Result.Dispose();
     }
 }

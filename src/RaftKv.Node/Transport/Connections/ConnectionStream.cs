@@ -11,7 +11,7 @@ internal abstract class ConnectionStream : Stream
     /// <summary>The length of one wait. Closing a socket does not interrupt a wait on every system.</summary>
     public static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(0.5);
 
-    private ArrayBufferWriter<byte>? _unsent;
+    private ArrayBufferWriter<byte>? _unsentBytes;
     private int _idlePollCount;
 
     /// <summary>Why the stream failed. Null if it has not, or if it reports failures through exceptions.</summary>
@@ -26,7 +26,7 @@ internal abstract class ConnectionStream : Stream
     /// <summary>Whether <see cref="Write(ReadOnlySpan{byte})"/> buffers what cannot be sent immediately, until <see cref="Flush"/>.</summary>
     public bool IsWriteNonBlocking { get; set; }
 
-    public bool HasUnsent => _unsent is { WrittenCount: > 0 };
+    public bool HasUnsentBytes => _unsentBytes is { WrittenCount: > 0 };
 
     public override bool CanRead => true;
 
@@ -54,7 +54,7 @@ internal abstract class ConnectionStream : Stream
     }
 
     /// <summary>Waits a moment for the other side to close, so that it receives the last bytes that were sent.</summary>
-    public virtual void Linger()
+    public virtual void LingerBeforeClose()
     {
     }
 
@@ -68,9 +68,9 @@ internal abstract class ConnectionStream : Stream
             Flush();
             SendAll(buffer);
         }
-        else if ((HasUnsent ? 0 : TrySend(buffer)) is var sent && sent < buffer.Length)
+        else if ((HasUnsentBytes ? 0 : TrySend(buffer)) is var sentBytes && sentBytes < buffer.Length)
         {
-            (_unsent ??= new ArrayBufferWriter<byte>()).Write(buffer[sent..]);
+            (_unsentBytes ??= new ArrayBufferWriter<byte>()).Write(buffer[sentBytes..]);
         }
     }
 
@@ -78,10 +78,10 @@ internal abstract class ConnectionStream : Stream
 
     public override void Flush()
     {
-        if (IsWriteNonBlocking || !HasUnsent)
+        if (IsWriteNonBlocking || !HasUnsentBytes)
             return;
-        SendAll(_unsent!.WrittenSpan);
-        _unsent.ResetWrittenCount();
+        SendAll(_unsentBytes!.WrittenSpan);
+        _unsentBytes.ResetWrittenCount();
     }
 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
@@ -98,10 +98,10 @@ internal abstract class ConnectionStream : Stream
     {
         while (!bytes.IsEmpty)
         {
-            int sent = TrySend(bytes);
-            if (sent == 0)
+            int sentBytes = TrySend(bytes);
+            if (sentBytes == 0)
                 WaitToSend();
-            bytes = bytes[sent..];
+            bytes = bytes[sentBytes..];
         }
     }
 
@@ -114,8 +114,8 @@ internal abstract class ConnectionStream : Stream
             if (count == 0)
                 return 0;
             OnPollCompleted?.Invoke();
-            if (count is { } received)
-                return received;
+            if (count is { } receivedBytes)
+                return receivedBytes;
         }
     }
 }

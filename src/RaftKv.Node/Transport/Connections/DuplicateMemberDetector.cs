@@ -23,8 +23,8 @@ internal sealed class DuplicateMemberDetector(
     public HandshakeRefusal? Check(HandshakeRequest hello, string remote, CancellationToken stopping)
     {
         bool needsCheck = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
-        if (!needsCheck || hello.IdentityInfo is not { } claimed || findPeer(hello.From) is not ({ } address, var knownInstanceId)
-            || knownInstanceId == claimed.ProcessInstanceId)
+        if (!needsCheck || hello.IdentityInfo is not { } claimedIdentity || findPeer(hello.From) is not ({ } address, var knownInstanceId)
+            || knownInstanceId == claimedIdentity.ProcessInstanceId)
             return null;
         bool hasOtherAddress = options.DiscoveryHandler is not null && hello.Address != MemberEndPoint.Format(address);
         if (knownInstanceId == 0 && !hasOtherAddress)
@@ -36,19 +36,20 @@ internal sealed class DuplicateMemberDetector(
 
         // Use half the timeout, because the dialer is waiting for its own handshake meanwhile.
         using CancellationTokenSource timeout = new(options.HandshakeTimeout / 2, options.Clock);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
         try
         {
             (PeerConnection? connection, _) = connector.Connect(
-                hello.From, address, ConnectionPurpose.Presence, linked.Token, claimedAddress: remote);
-            using PeerConnection? owned = connection;
-            if (connection?.PeerIdentity is not { } existing)
+                hello.From, address, ConnectionPurpose.Presence, linkedCancellation.Token, claimedAddress: remote);
+            using PeerConnection? ownedConnection = connection;
+            if (connection?.PeerIdentity is not { } existingIdentity)
                 return refusalIfUnconfirmed;
-            if (!IdentityConflictDetector.AreDuplicates((hello.From, existing.ProcessInstanceId), (hello.From, claimed.ProcessInstanceId)))
+            if (!IdentityConflictDetector.AreDuplicates(
+                (hello.From, existingIdentity.ProcessInstanceId), (hello.From, claimedIdentity.ProcessInstanceId)))
                 return null;
             FrameBuffer frames = new(connection.Format);
-            MemberIdentityInfo.AddFrame(frames, claimed);
-            connection.Send(frames.Written.Span);
+            MemberIdentityInfo.AddFrame(frames, claimedIdentity);
+            connection.Send(frames.WrittenMemory.Span);
 
             // Do not change the beginning of this text: release 4ad1ca47 matches on it.
             return new($"two processes say that they are member {hello.From}, one at {address} and one that connects from "

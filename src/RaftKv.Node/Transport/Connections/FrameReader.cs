@@ -10,11 +10,11 @@ internal static class FrameReader
     {
         while (true)
         {
-            ReadOnlySequence<byte> received = connection.Received.Unread;
-            long initialLength = received.Length;
-            FrameStatus status = Frame.TryRead(ref received, format, bodyBytesMax, out kind, out ReadOnlySequence<byte> found);
-            body = status == FrameStatus.Done ? found.ToArray() : [];
-            connection.Received.Consume(initialLength - received.Length);
+            ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
+            long initialLength = unreadBytes.Length;
+            FrameStatus status = Frame.TryRead(ref unreadBytes, format, bodyBytesMax, out kind, out ReadOnlySequence<byte> frameBody);
+            body = status == FrameStatus.Done ? frameBody.ToArray() : [];
+            connection.ReceiveBuffer.Consume(initialLength - unreadBytes.Length);
             if (status != FrameStatus.NeedMore || !connection.Receive())
                 return status;
         }

@@ -34,18 +34,19 @@ internal sealed record HandshakeRefusal(string Text, RefusalCode Code = RefusalC
     public static HandshakeRefusal? Of(string? reason) => reason is null ? null : new HandshakeRefusal(reason);
 
     /// <summary>
-    /// Sends a refusal, if the peer is still connected. The caller then calls <see cref="PeerConnection.Linger"/> and closes the connection.
+    /// Sends a refusal, if the peer is still connected. The caller then calls <see cref="PeerConnection.LingerBeforeClose"/> and closes the
+    /// connection.
     /// </summary>
     public static void Send(PeerConnection connection, WireFormat format, string reason, RefusalCode? code = null)
     {
         FrameBuffer frames = new(format);
         byte[] text = Encoding.UTF8.GetBytes(reason);
         frames.Add(FrameKind.Refusal, text.AsSpan(0, Math.Min(text.Length, HandshakeRequest.BytesMax)));
-        if (code is { } known)
-            frames.Add(FrameKind.RefusalCode, [(byte)known]);
+        if (code is { } refusalCode)
+            frames.Add(FrameKind.RefusalCode, [(byte)refusalCode]);
         try
         {
-            connection.Send(frames.Written.Span);
+            connection.Send(frames.WrittenMemory.Span);
             connection.HasSentRefusal = true;
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)

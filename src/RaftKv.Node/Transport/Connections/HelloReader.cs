@@ -25,10 +25,10 @@ internal static class HelloReader
     /// </summary>
     public static WireFormat? FormatOfForeignPeer(PeerConnection connection, WireFormat handshakeFormat, NodeId self)
     {
-        ReadOnlySequence<byte> received = connection.Received.Unread;
-        WireFormat peerFormat = handshakeFormat with { ClusterTag = Frame.ReadClusterTag(received) };
+        ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
+        WireFormat peerFormat = handshakeFormat with { ClusterTag = Frame.ReadClusterTag(unreadBytes) };
         bool isHello = Frame.TryRead(
-            ref received, peerFormat, HandshakeRequest.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body) == FrameStatus.Done
+            ref unreadBytes, peerFormat, HandshakeRequest.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body) == FrameStatus.Done
             && kind == FrameKind.Hello;
         return isHello && HandshakeRequest.Decode(body) is { Purpose: ConnectionPurpose.Messages } hello && hello.To == self ? peerFormat : null;
     }

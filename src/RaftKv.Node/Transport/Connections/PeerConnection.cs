@@ -10,15 +10,15 @@ namespace RaftKv.Node.Transport;
 /// asynchronous sockets depend on the thread pool.
 /// </summary>
 /// <remarks>A network or peer failure throws <see cref="IOException"/> or <see cref="SocketException"/>.</remarks>
-internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remote, EndPoint? localAddress) : IDisposable
+internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remoteAddress, EndPoint? localAddress) : IDisposable
 {
     private readonly ConnectionStream _rawStream = rawStream;
-    private readonly ReceiveBuffer _received = new();
-    private SslStream? _tls;
+    private readonly ReceiveBuffer _receiveBuffer = new();
+    private SslStream? _tlsStream;
     private string? _closeReason;
 
     /// <summary>The peer's address, or null if unknown.</summary>
-    public EndPoint? Remote => remote;
+    public EndPoint? RemoteAddress => remoteAddress;
 
     /// <summary>The address at which the peer can dial this member, or null if unknown.</summary>
     public EndPoint? LocalAddress => localAddress;
@@ -39,7 +39,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     public IReadOnlyList<string>? PeerCertificateUris { get; set; }
 
     /// <summary>The subject of the peer's certificate, or null if no certificate was verified.</summary>
-    public string? PeerSubject { get; set; }
+    public string? PeerCertificateSubject { get; set; }
 
     /// <summary>Called when the connection is disposed of.</summary>
     public Action? OnDisposed { get; set; }
@@ -57,32 +57,32 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     public bool HasSentRefusal { get; set; }
 
     /// <summary>The received bytes that have not been consumed.</summary>
-    public ReceiveBuffer Received => _received;
+    public ReceiveBuffer ReceiveBuffer => _receiveBuffer;
 
     /// <summary>Whether anything can be sent. False if a TLS handshake was started and failed.</summary>
-    public bool CanSend => _tls is null || _tls.IsAuthenticated;
+    public bool CanSend => _tlsStream is null || _tlsStream.IsAuthenticated;
 
-    public bool HasTls => _tls is { IsAuthenticated: true };
+    public bool HasTls => _tlsStream is { IsAuthenticated: true };
 
     /// <inheritdoc cref="ConnectionStream.IdleTime"/>
     public TimeSpan IdleTime => _rawStream.IdleTime;
 
     /// <summary>Whether bytes that <see cref="TrySend"/> accepted are still buffered. <see cref="Send"/> sends them first.</summary>
-    public bool HasUnsent => _rawStream.HasUnsent;
+    public bool HasUnsentBytes => _rawStream.HasUnsentBytes;
 
-    private Stream Stream => _tls ?? (Stream)_rawStream;
+    private Stream Stream => _tlsStream ?? (Stream)_rawStream;
 
     /// <summary>Creates a connection over a socket. The port is the one that this member listens on, or 0 if it does not listen.</summary>
     public static PeerConnection FromSocket(Socket socket, int port)
     {
         // A member that listens on all interfaces is reachable at this connection's local address.
-        IPAddress? local = (socket.LocalEndPoint as IPEndPoint)?.Address;
-        IPEndPoint? localAddress = local is null ? null : new(local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local, port);
+        IPAddress? localIp = (socket.LocalEndPoint as IPEndPoint)?.Address;
+        IPEndPoint? localAddress = localIp is null ? null : new(localIp.IsIPv4MappedToIPv6 ? localIp.MapToIPv4() : localIp, port);
         return new PeerConnection(new SocketStream(socket), socket.RemoteEndPoint, localAddress);
     }
 
     /// <summary>Routes all further traffic through TLS. The caller performs the handshake. Call it before the connection is first used.</summary>
-    public SslStream BeginTls() => _tls = new SslStream(_rawStream, leaveInnerStreamOpen: false);
+    public SslStream BeginTls() => _tlsStream = new SslStream(_rawStream, leaveInnerStreamOpen: false);
 
     /// <summary>Sets a callback that <see cref="Receive"/> invokes whenever bytes arrive, and twice a second while none do.</summary>
     public void SetReceiveCallback(Action callback) => _rawStream.OnPollCompleted = callback;
@@ -95,10 +95,10 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     /// <summary>Waits for the first byte without consuming it. Returns null if the peer closes first.</summary>
     public byte? Peek()
     {
-        Span<byte> first = stackalloc byte[1];
-        int count = _rawStream.Peek(first);
+        Span<byte> firstByte = stackalloc byte[1];
+        int count = _rawStream.Peek(firstByte);
         ThrowIfClosed();
-        return count == 0 ? null : first[0];
+        return count == 0 ? null : firstByte[0];
     }
 
     /// <summary>Waits for more bytes. Returns false if the peer has closed.</summary>
@@ -107,30 +107,30 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
         int count;
         try
         {
-            count = Stream.Read(_received.GetFreeSpan());
+            count = Stream.Read(_receiveBuffer.GetFreeSpan());
         }
         catch (Exception e) when (CloseReason is { } reason)
         {
             throw new IOException(reason, e);
         }
         ThrowIfClosed();
-        _received.Advance(count);
+        _receiveBuffer.Advance(count);
         return count > 0;
     }
 
     /// <summary>
-    /// Sends without blocking, and returns the number of bytes accepted. TLS accepts all or none, and may buffer some (<see cref="HasUnsent"/>).
+    /// Sends without blocking, and returns the number of bytes accepted. TLS accepts all or none, and may buffer some (<see cref="HasUnsentBytes"/>).
     /// </summary>
     public int TrySend(ReadOnlySpan<byte> bytes)
     {
         try
         {
-            if (_tls is null)
+            if (_tlsStream is null)
                 return _rawStream.TrySend(bytes);
-            if (HasUnsent)
+            if (HasUnsentBytes)
                 return 0;
             _rawStream.IsWriteNonBlocking = true;
-            _tls.Write(bytes);
+            _tlsStream.Write(bytes);
             return bytes.Length;
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
@@ -159,8 +159,8 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
         }
     }
 
-    /// <inheritdoc cref="ConnectionStream.Linger"/>
-    public void Linger() => _rawStream.Linger();
+    /// <inheritdoc cref="ConnectionStream.LingerBeforeClose"/>
+    public void LingerBeforeClose() => _rawStream.LingerBeforeClose();
 
     /// <summary>Aborts the connection, so that pending and later calls fail. May be called from any thread.</summary>
     public void Close(string reason)
@@ -173,7 +173,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     public void Dispose()
     {
         OnDisposed?.Invoke();
-        _tls?.Dispose();
+        _tlsStream?.Dispose();
         _rawStream.Dispose();
         _rawStream.Abort();
     }

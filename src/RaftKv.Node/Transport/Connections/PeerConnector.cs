@@ -6,14 +6,14 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>Connects to another member and performs the dialer's side of the handshake.</summary>
 /// <param name="options">The transport's options.</param>
-/// <param name="ownAddress">Returns this member's address, or an empty string while it is unknown.</param>
-internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ownAddress)
+/// <param name="getOwnAddress">Returns this member's address, or an empty string while it is unknown.</param>
+internal sealed class PeerConnector(TcpTransportOptions options, Func<string> getOwnAddress)
 {
     private const string TimeoutReason = "it did not respond in time";
 
     private readonly WireFormat _handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
     private readonly SocketDialer _dialer = new();
-    private readonly TlsHandshake _tls = new(options);
+    private readonly TlsHandshake _tlsHandshake = new(options);
     private readonly SharedSecretHandshake _secretHandshake = new(options);
 
     /// <summary>Returns the connection, or the reason why there is none.</summary>
@@ -42,7 +42,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ow
             _secretHandshake.PrecomputeKey(settings.UsesPreviousSecret);
             (PeerConnection? connection, HandshakeRefusal? refusal) = ConnectOnce(address, settings, token);
             SetAwaitingResponse(settings, refusal?.Code is RefusalCode.NoResponse or RefusalCode.ProofWithheld);
-            if (refusal?.Code == RefusalCode.TlsRequired && _tls.HasCredentials && !settings.UsesTls)
+            if (refusal?.Code == RefusalCode.TlsRequired && _tlsHandshake.HasCredentials && !settings.UsesTls)
                 settings = settings with { UsesTls = true };
             else if (refusal?.Code == RefusalCode.WrongSecret && _secretHandshake.HasPreviousSecret && !settings.UsesPreviousSecret)
                 settings = settings with { UsesPreviousSecret = true };
@@ -56,10 +56,10 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ow
     public bool IsResponding(NodeId peer, EndPoint address, CancellationToken token)
     {
         using CancellationTokenSource timeout = new(options.SilenceTimeout, options.Clock);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
         try
         {
-            (PeerConnection? connection, HandshakeRefusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, linked.Token);
+            (PeerConnection? connection, HandshakeRefusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, linkedCancellation.Token);
             connection?.Dispose();
             return connection is not null || refusal!.IsRemote;
         }
@@ -77,24 +77,24 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ow
         try
         {
             // The timeout is for the peer. With a small CPU limit, this process's own initialization could use it up.
-            if (settings.UsesTls || _tls.IsTlsRequiredFor(address))
+            if (settings.UsesTls || _tlsHandshake.IsTlsRequiredFor(address))
                 SelfSignedTlsHandshake.WarmUp();
             using CancellationTokenSource timer = new(options.HandshakeTimeout, options.Clock);
             timeout = timer.Token;
-            using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout, token);
-            (connection, EndPoint dialed) = Dial(address, OnAccepted, linked.Token);
+            using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout, token);
+            (connection, EndPoint dialedAddress) = Dial(address, OnAccepted, linkedCancellation.Token);
             OnAccepted();
-            using CancellationTokenRegistration cancelRegistration = linked.Token.UnsafeRegister(
+            using CancellationTokenRegistration cancelRegistration = linkedCancellation.Token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
-            HandshakeRefusal? refused = NegotiateTls(connection, dialed, settings)
+            HandshakeRefusal? handshakeRefusal = NegotiateTls(connection, dialedAddress, settings)
                 ?? _secretHandshake.Connect(connection, settings.Purpose, settings.UsesPreviousSecret)
                 ?? ExchangeHello(connection, settings.Peer, settings.Purpose, settings.ClaimedAddress);
-            if (refused is not null)
+            if (handshakeRefusal is not null)
             {
                 if (connection.HasSentRefusal)
-                    connection.Linger();
+                    connection.LingerBeforeClose();
                 connection.Dispose();
-                return (null, refused);
+                return (null, handshakeRefusal);
             }
             // Request connections get twice the timeout, so that one lost keepalive probe does not break them.
             if (settings.Purpose != ConnectionPurpose.Messages)
@@ -131,51 +131,54 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ow
     {
         if (options.ConnectionProvider is { } provider)
             return (ConnectionProviderAdapter.Dial(provider, address, onAccepted, token), address);
-        EndPoint[] addresses = [address, .. options.AlternativeAddresses?.Invoke(address) ?? []];
-        (Socket socket, EndPoint dialed) = _dialer.Dial([.. addresses.Distinct()], token);
-        return (PeerConnection.FromSocket(socket, options.Port), dialed);
+        EndPoint[] addresses = [address, .. options.GetAlternativeAddresses?.Invoke(address) ?? []];
+        (Socket socket, EndPoint dialedAddress) = _dialer.Dial([.. addresses.Distinct()], token);
+        return (PeerConnection.FromSocket(socket, options.Port), dialedAddress);
     }
 
-    private HandshakeRefusal? NegotiateTls(PeerConnection connection, EndPoint dialed, HandshakeSettings settings)
+    private HandshakeRefusal? NegotiateTls(PeerConnection connection, EndPoint dialedAddress, HandshakeSettings settings)
     {
-        if (!(settings.UsesTls || _tls.IsTlsRequiredFor(dialed)) || _tls.Connect(connection, settings.Peer, dialed) is not { } refused)
+        if (!(settings.UsesTls || _tlsHandshake.IsTlsRequiredFor(dialedAddress))
+            || _tlsHandshake.Connect(connection, settings.Peer, dialedAddress) is not { } handshakeRefusal)
             return null;
         if (connection.HasTls)
-            HandshakeRefusal.Send(connection, _handshakeFormat, refused.Text);
-        return refused;
+            HandshakeRefusal.Send(connection, _handshakeFormat, handshakeRefusal.Text);
+        return handshakeRefusal;
     }
 
     // Returns null if the peer accepted the hello.
     private HandshakeRefusal? ExchangeHello(PeerConnection connection, NodeId peer, ConnectionPurpose purpose, string? claimedAddress)
     {
-        FrameBuffer hello = new(_handshakeFormat);
-        hello.Add(FrameKind.Hello, new HandshakeRequest
+        FrameBuffer helloFrame = new(_handshakeFormat);
+        helloFrame.Add(FrameKind.Hello, new HandshakeRequest
         {
             ClusterId = options.ClusterId,
             From = options.Self,
             To = peer,
             Purpose = purpose,
-            Features = (byte)(options.Features | (options.LeaseReads ? WireFormat.LeaseReadsFlag : 0)),
-            Address = claimedAddress ?? ownAddress(),
+            FeatureFlags = (byte)(options.FeatureFlags | (options.UsesLeaseReads ? WireFormat.LeaseReadsFlag : 0)),
+            Address = claimedAddress ?? getOwnAddress(),
             Formats = options.Formats,
             IdentityInfo = options.IdentityTracker?.IdentityInfoFor(peer),
         }.Encode());
-        connection.Send(hello.Written.Span);
+        connection.Send(helloFrame.WrittenMemory.Span);
         FrameStatus status = FrameReader.Read(connection, _handshakeFormat, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
         switch (status, kind)
         {
             case (FrameStatus.Done, FrameKind.Refusal):
                 HandshakeRefusal refusal = HandshakeRefusal.Receive(connection, _handshakeFormat, body, options.Self, peer);
                 if (refusal.Code == RefusalCode.DuplicateMember)
-                    options.IdentityTracker?.ReportDuplicate($"member {peer} at {connection.Remote} is connected to the other one");
+                    options.IdentityTracker?.ReportDuplicate($"member {peer} at {connection.RemoteAddress} is connected to the other one");
                 options.IdentityTracker?.RecordHandshakeResponse(peer, identityInfo: null, hasCluster: refusal.Code == RefusalCode.HasCluster);
                 return refusal;
-            case (FrameStatus.Done, FrameKind.Welcome) when HandshakeResponse.Decode(body) is { } welcome:
-                connection.Format = _handshakeFormat with { Version = welcome.Version, Features = welcome.Features };
-                connection.PeerFormats = welcome.Formats;
-                connection.PeerIdentity = welcome.IdentityInfo;
-                options.IdentityTracker?.RecordHandshakeResponse(peer, welcome.IdentityInfo, hasCluster: false);
-                return peer == NodeId.None ? null : HandshakeRefusal.Of(options.IdentityTracker?.FindClusterMismatch(peer, welcome.IdentityInfo));
+            case (FrameStatus.Done, FrameKind.Welcome) when HandshakeResponse.Decode(body) is { } handshakeResponse:
+                connection.Format = _handshakeFormat with { Version = handshakeResponse.Version, FeatureFlags = handshakeResponse.FeatureFlags };
+                connection.PeerFormats = handshakeResponse.Formats;
+                connection.PeerIdentity = handshakeResponse.IdentityInfo;
+                options.IdentityTracker?.RecordHandshakeResponse(peer, handshakeResponse.IdentityInfo, hasCluster: false);
+                return peer == NodeId.None
+                    ? null
+                    : HandshakeRefusal.Of(options.IdentityTracker?.FindClusterMismatch(peer, handshakeResponse.IdentityInfo));
             case (FrameStatus.Done, _):
                 return new HandshakeRefusal("it sent an unexpected response to the handshake");
             default:

@@ -16,18 +16,18 @@ internal sealed class ProviderStreamAdapter(Stream stream) : ConnectionStream
 
     private static readonly TimeSpan LingerMax = TimeSpan.FromSeconds(2);
 
-    private readonly CancellationTokenSource _aborted = new();
+    private readonly CancellationTokenSource _abortCancellation = new();
     private readonly CancellationTokenSource _ioCancellation = new();
 
     // Owned by the reader.
     private readonly byte[] _readBuffer = new byte[ReadBufferBytes];
-    private ReadOnlyMemory<byte> _unread;
+    private ReadOnlyMemory<byte> _unreadBytes;
     private Task<int>? _readTask;
 
     // Guards the fields below. Pulsed when the buffer has space or the connection is aborted.
     private readonly object _lock = new();
     private ArrayBufferWriter<byte> _queuedBytes = new();
-    private ArrayBufferWriter<byte> _sending = new();
+    private ArrayBufferWriter<byte> _bytesBeingSent = new();
     private Task? _writeTask;
     private bool _isAborted;
 
@@ -37,26 +37,26 @@ internal sealed class ProviderStreamAdapter(Stream stream) : ConnectionStream
         {
             if (_isAborted)
                 throw AbortedError();
-            int taken = Math.Min(bytes.Length, QueuedBytesMax - _queuedBytes.WrittenCount);
-            _queuedBytes.Write(bytes[..taken]);
+            int acceptedBytes = Math.Min(bytes.Length, QueuedBytesMax - _queuedBytes.WrittenCount);
+            _queuedBytes.Write(bytes[..acceptedBytes]);
             _writeTask ??= Task.Run(SendQueuedAsync);
-            return taken;
+            return acceptedBytes;
         }
     }
 
     public override void Abort()
     {
-        Task writing;
+        Task writeTask;
         lock (_lock)
         {
             if (_isAborted)
                 return;
             _isAborted = true;
-            writing = _writeTask ?? Task.CompletedTask;
+            writeTask = _writeTask ?? Task.CompletedTask;
             Monitor.PulseAll(_lock);
         }
-        _aborted.Cancel();
-        _ = Task.Run(() => ReleaseAsync(writing));
+        _abortCancellation.Cancel();
+        _ = Task.Run(() => ReleaseAsync(writeTask));
     }
 
     protected override void WaitToSend()
@@ -70,27 +70,27 @@ internal sealed class ProviderStreamAdapter(Stream stream) : ConnectionStream
 
     protected override int? TryReceive(Span<byte> buffer, bool peeks)
     {
-        if (_unread.IsEmpty)
+        if (_unreadBytes.IsEmpty)
         {
             try
             {
-                _aborted.Token.ThrowIfCancellationRequested();
+                _abortCancellation.Token.ThrowIfCancellationRequested();
                 _readTask ??= Task.Run(ReceiveAsync);
-                if (!_readTask.Wait(PollTimeout, _aborted.Token))
+                if (!_readTask.Wait(PollTimeout, _abortCancellation.Token))
                     return null;
-                _aborted.Token.ThrowIfCancellationRequested();
+                _abortCancellation.Token.ThrowIfCancellationRequested();
             }
             catch (OperationCanceledException)
             {
                 throw AbortedError();
             }
-            _unread = _readBuffer.AsMemory(0, _readTask.Result);
+            _unreadBytes = _readBuffer.AsMemory(0, _readTask.Result);
             _readTask = null;
         }
-        int count = Math.Min(buffer.Length, _unread.Length);
-        _unread.Span[..count].CopyTo(buffer);
+        int count = Math.Min(buffer.Length, _unreadBytes.Length);
+        _unreadBytes.Span[..count].CopyTo(buffer);
         if (!peeks)
-            _unread = _unread[count..];
+            _unreadBytes = _unreadBytes[count..];
         return count;
     }
 
@@ -118,7 +118,7 @@ internal sealed class ProviderStreamAdapter(Stream stream) : ConnectionStream
         {
             while (TrySwapSendBuffers())
             {
-                await stream.WriteAsync(_sending.WrittenMemory, _ioCancellation.Token).ConfigureAwait(false);
+                await stream.WriteAsync(_bytesBeingSent.WrittenMemory, _ioCancellation.Token).ConfigureAwait(false);
                 await stream.FlushAsync(_ioCancellation.Token).ConfigureAwait(false);
             }
         }
@@ -132,10 +132,10 @@ internal sealed class ProviderStreamAdapter(Stream stream) : ConnectionStream
     {
         lock (_lock)
         {
-            _sending.ResetWrittenCount();
-            (_queuedBytes, _sending) = (_sending, _queuedBytes);
+            _bytesBeingSent.ResetWrittenCount();
+            (_queuedBytes, _bytesBeingSent) = (_bytesBeingSent, _queuedBytes);
             Monitor.PulseAll(_lock);
-            if (_sending.WrittenCount == 0)
+            if (_bytesBeingSent.WrittenCount == 0)
                 _writeTask = null;
             return _writeTask is not null;
         }
@@ -151,9 +151,9 @@ internal sealed class ProviderStreamAdapter(Stream stream) : ConnectionStream
         Abort();
     }
 
-    private async Task ReleaseAsync(Task writing)
+    private async Task ReleaseAsync(Task writeTask)
     {
-        await writing.WaitAsync(LingerMax, ThreadTimeProvider.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await writeTask.WaitAsync(LingerMax, ThreadTimeProvider.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _ioCancellation.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         // The connection has ended and the reason was reported, so another failure of the stream is ignored.
         await Task.Run(() => stream.DisposeAsync().AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -9,34 +9,34 @@ internal sealed class ReceiveBuffer
     private const int RetainedCapacityMax = 1024 * 1024;
 
     private byte[] _bytes = [];
-    private int _start;
-    private int _end;
+    private int _unreadStart;
+    private int _unreadEnd;
 
-    public bool IsEmpty => _start == _end;
+    public bool IsEmpty => _unreadStart == _unreadEnd;
 
-    public ReadOnlySequence<byte> Unread => new(_bytes, _start, _end - _start);
+    public ReadOnlySequence<byte> UnreadBytes => new(_bytes, _unreadStart, _unreadEnd - _unreadStart);
 
     /// <summary>Returns the free space to receive into. Call <see cref="Advance"/> afterwards.</summary>
     public Span<byte> GetFreeSpan()
     {
-        if (_end == _bytes.Length)
+        if (_unreadEnd == _bytes.Length)
         {
-            byte[] next = _start > _bytes.Length / 2 ? _bytes : new byte[Math.Max(InitialBytes, 2 * _bytes.Length)];
-            _bytes.AsSpan(_start, _end - _start).CopyTo(next);
-            (_bytes, _start, _end) = (next, 0, _end - _start);
+            byte[] targetBuffer = _unreadStart > _bytes.Length / 2 ? _bytes : new byte[Math.Max(InitialBytes, 2 * _bytes.Length)];
+            _bytes.AsSpan(_unreadStart, _unreadEnd - _unreadStart).CopyTo(targetBuffer);
+            (_bytes, _unreadStart, _unreadEnd) = (targetBuffer, 0, _unreadEnd - _unreadStart);
         }
-        return _bytes.AsSpan(_end);
+        return _bytes.AsSpan(_unreadEnd);
     }
 
-    public void Advance(int count) => _end += count;
+    public void Advance(int count) => _unreadEnd += count;
 
     /// <summary>Consumes bytes from the start.</summary>
     public void Consume(long count)
     {
-        _start += (int)count;
-        if (_start < _end)
+        _unreadStart += (int)count;
+        if (_unreadStart < _unreadEnd)
             return;
-        (_start, _end) = (0, 0);
+        (_unreadStart, _unreadEnd) = (0, 0);
         if (_bytes.Length > RetainedCapacityMax)
             _bytes = new byte[InitialBytes];
     }

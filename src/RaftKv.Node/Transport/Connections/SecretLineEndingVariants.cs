@@ -13,7 +13,7 @@ internal static class SecretLineEndingVariants
     /// </summary>
     public static IEnumerable<byte[]> Of(byte[] secret)
     {
-        byte[] trimmed = secret.AsSpan().TrimEnd("\r\n"u8).ToArray();
-        return [secret, trimmed, [.. trimmed, .. "\n"u8], [.. trimmed, .. "\r\n"u8]];
+        byte[] trimmedSecret = secret.AsSpan().TrimEnd("\r\n"u8).ToArray();
+        return [secret, trimmedSecret, [.. trimmedSecret, .. "\n"u8], [.. trimmedSecret, .. "\r\n"u8]];
     }
 }

@@ -39,7 +39,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
     private static ReadOnlySpan<byte> AcceptorLabel => "raftkv accepts"u8;
 
     /// <summary>Derives the key ahead of time, so that this does not count against a connection's deadline.</summary>
-    public void PrecomputeKey(bool usePrevious) => _ = _keys.ElementAtOrDefault(usePrevious ? 1 : 0)?.DerivedKey;
+    public void PrecomputeKey(bool usePreviousSecret) => _ = _keys.ElementAtOrDefault(usePreviousSecret ? 1 : 0)?.DerivedKey;
 
     /// <summary>Runs the acceptor's side. Returns the reason to reject the dialer, or null.</summary>
     public HandshakeRefusal? Accept(PeerConnection connection)
@@ -63,7 +63,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
     }
 
     /// <summary>Runs the dialer's side. Returns why it failed, or null.</summary>
-    public HandshakeRefusal? Connect(PeerConnection connection, ConnectionPurpose purpose, bool usePrevious)
+    public HandshakeRefusal? Connect(PeerConnection connection, ConnectionPurpose purpose, bool usePreviousSecret)
     {
         if (_keys.Length == 0)
             return null;
@@ -74,7 +74,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         bool usesPbkdf2 = peerNonce.AsSpan().EndsWith(Pbkdf2Marker);
         if (!usesPbkdf2 && !options.LegacyAuthentication.IsAllowed(purpose))
             return LegacyProofWithheld;
-        byte[] key = usesPbkdf2 ? _keys[usePrevious ? 1 : 0].DerivedKey : _keys[usePrevious ? 1 : 0].RawKey;
+        byte[] key = usesPbkdf2 ? _keys[usePreviousSecret ? 1 : 0].DerivedKey : _keys[usePreviousSecret ? 1 : 0].RawKey;
         byte[] transcript = [.. localNonce, .. peerNonce, .. connection.ChannelBinding];
         Send(connection, ComputeProof(key, DialerLabel, transcript));
         if (!TryReadNonceOrProof(connection, out byte[] proof))
@@ -87,7 +87,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
 
     private HandshakeRefusal ReadRefusal(PeerConnection connection, HandshakeRefusal fallback, bool shouldWait)
     {
-        if (!shouldWait && connection.Received.Unread.Length < Frame.HeaderBytes)
+        if (!shouldWait && connection.ReceiveBuffer.UnreadBytes.Length < Frame.HeaderBytes)
             return fallback;
         WireFormat handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
         FrameStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
@@ -104,14 +104,14 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         nonceOrProof = [];
         while (true)
         {
-            ReadOnlySpan<byte> received = connection.Received.Unread.FirstSpan;
-            int prefixLength = Math.Min(received.Length, Magic.Length);
-            if (!received[..prefixLength].SequenceEqual(Magic[..prefixLength]))
+            ReadOnlySpan<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes.FirstSpan;
+            int prefixLength = Math.Min(unreadBytes.Length, Magic.Length);
+            if (!unreadBytes[..prefixLength].SequenceEqual(Magic[..prefixLength]))
                 return false;
-            if (received.Length >= Magic.Length + NonceOrProofBytes)
+            if (unreadBytes.Length >= Magic.Length + NonceOrProofBytes)
             {
-                nonceOrProof = received.Slice(Magic.Length, NonceOrProofBytes).ToArray();
-                connection.Received.Consume(Magic.Length + NonceOrProofBytes);
+                nonceOrProof = unreadBytes.Slice(Magic.Length, NonceOrProofBytes).ToArray();
+                connection.ReceiveBuffer.Consume(Magic.Length + NonceOrProofBytes);
                 return true;
             }
             if (!connection.Receive())

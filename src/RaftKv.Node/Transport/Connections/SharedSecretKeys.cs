@@ -8,11 +8,11 @@ namespace RaftKv.Node.Transport;
 internal sealed class SharedSecretKeys(string secret)
 {
     // Part of the wire format. Each process pays this cost once, including each run of raftkv and each start of a pod with a small CPU limit.
-    private const int Iterations = 100_000;
+    private const int Pbkdf2Iterations = 100_000;
     private const int CachedKeysMax = 16;
 
     // Derived once in a process, however many transports use the secret.
-    private static readonly ConcurrentDictionary<string, Lazy<byte[]>> _derived = new();
+    private static readonly ConcurrentDictionary<string, Lazy<byte[]>> _derivedKeyCache = new();
 
     /// <summary>
     /// The secret itself, as release 4ad1ca47 and earlier ones use it. The receiver of a proof with this key can test guesses cheaply.
@@ -28,9 +28,9 @@ internal sealed class SharedSecretKeys(string secret)
 
     private static byte[] Derive(string secret)
     {
-        if (_derived.Count >= CachedKeysMax)
-            _derived.Clear();
-        return _derived.GetOrAdd(secret, static text => new Lazy<byte[]>(() => Rfc2898DeriveBytes.Pbkdf2(
-            Encoding.UTF8.GetBytes(text), "raftkv shared secret"u8, Iterations, HashAlgorithmName.SHA256, SHA256.HashSizeInBytes))).Value;
+        if (_derivedKeyCache.Count >= CachedKeysMax)
+            _derivedKeyCache.Clear();
+        return _derivedKeyCache.GetOrAdd(secret, static text => new Lazy<byte[]>(() => Rfc2898DeriveBytes.Pbkdf2(
+            Encoding.UTF8.GetBytes(text), "raftkv shared secret"u8, Pbkdf2Iterations, HashAlgorithmName.SHA256, SHA256.HashSizeInBytes))).Value;
     }
 }

@@ -19,14 +19,14 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     private static readonly TimeSpan DnsRefreshInterval = TimeSpan.FromSeconds(1);
 
     // The last address reached for each name, so that members can reconnect during a DNS outage.
-    private readonly ConcurrentDictionary<DnsEndPoint, IPEndPoint> _lastReached = [];
+    private readonly ConcurrentDictionary<DnsEndPoint, IPEndPoint> _lastReachedEndPointByHost = [];
 
     public SocketDialer()
         : this(static name => Dns.GetHostAddresses(name.Host, name.AddressFamily))
     {
     }
 
-    private static TimeProvider Time => ThreadTimeProvider.Instance;
+    private static TimeProvider Clock => ThreadTimeProvider.Instance;
 
     /// <summary>Connects to the first address that responds, and returns which of the given addresses it was.</summary>
     /// <exception cref="SocketException">All addresses refused the connection, or there is none.</exception>
@@ -34,32 +34,32 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     public (Socket Socket, EndPoint Address) Dial(EndPoint[] addresses, CancellationToken token)
     {
         using ParallelConnectAttempts attempts = new();
-        Dictionary<EndPoint, Task<IPEndPoint[]>> lookUps = addresses.ToDictionary(address => address, LookUp);
-        for (long lastRefreshAt = Time.GetTimestamp(); ; token.ThrowIfCancellationRequested())
+        Dictionary<EndPoint, Task<IPEndPoint[]>> dnsLookupTasks = addresses.ToDictionary(address => address, LookUp);
+        for (long lastRefreshAt = Clock.GetTimestamp(); ; token.ThrowIfCancellationRequested())
         {
             if (attempts.AreExhausted)
-                Task.WaitAny([.. lookUps.Values], (int)PollInterval.TotalMilliseconds, token);
+                Task.WaitAny([.. dnsLookupTasks.Values], (int)PollInterval.TotalMilliseconds, token);
             foreach (EndPoint address in addresses)
             {
-                if (lookUps.GetValueOrDefault(address) is { IsCompleted: true } lookUp && lookUps.Remove(address))
-                    attempts.Add(address, ResolvedEndPoints(lookUp, address, attempts));
+                if (dnsLookupTasks.GetValueOrDefault(address) is { IsCompleted: true } dnsLookupTask && dnsLookupTasks.Remove(address))
+                    attempts.Add(address, ResolvedEndPoints(dnsLookupTask, address, attempts));
             }
-            if (attempts.Poll() is var (socket, connected))
+            if (attempts.Poll() is var (socket, connectedTarget))
             {
-                CacheResolvedAddress(connected);
-                return (socket, connected.Address);
+                CacheResolvedAddress(connectedTarget);
+                return (socket, connectedTarget.Address);
             }
-            if (attempts.AreExhausted && lookUps.Count == 0)
+            if (attempts.AreExhausted && dnsLookupTasks.Count == 0)
                 throw attempts.Failure;
-            if (Time.GetElapsedTime(lastRefreshAt) < DnsRefreshInterval)
+            if (Clock.GetElapsedTime(lastRefreshAt) < DnsRefreshInterval)
                 continue;
-            lastRefreshAt = Time.GetTimestamp();
+            lastRefreshAt = Clock.GetTimestamp();
             foreach (EndPoint address in addresses)
             {
-                if (lookUps.ContainsKey(address))
+                if (dnsLookupTasks.ContainsKey(address))
                     attempts.Add(address, CachedEndPoints(address));
                 else
-                    lookUps.Add(address, LookUp(address));
+                    dnsLookupTasks.Add(address, LookUp(address));
             }
         }
     }
@@ -69,17 +69,18 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     {
         if (address is not DnsEndPoint name)
             return Task.FromResult<IPEndPoint[]>([(IPEndPoint)address]);
-        Task<IPEndPoint[]> lookUp =
+        Task<IPEndPoint[]> dnsLookupTask =
             DedicatedThread.RunAsync("RaftKv name", () => Array.ConvertAll(resolve(name), found => new IPEndPoint(found, name.Port)));
-        lookUp.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
-        return lookUp;
+        dnsLookupTask.ContinueWith(
+            static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+        return dnsLookupTask;
     }
 
-    private IPEndPoint[] ResolvedEndPoints(Task<IPEndPoint[]> lookUp, EndPoint address, ParallelConnectAttempts attempts)
+    private IPEndPoint[] ResolvedEndPoints(Task<IPEndPoint[]> dnsLookupTask, EndPoint address, ParallelConnectAttempts attempts)
     {
         try
         {
-            return lookUp.GetAwaiter().GetResult();
+            return dnsLookupTask.GetAwaiter().GetResult();
         }
         catch (SocketException e)
         {
@@ -89,49 +90,51 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     }
 
     private IPEndPoint[] CachedEndPoints(EndPoint address) =>
-        address is DnsEndPoint name && _lastReached.TryGetValue(name, out IPEndPoint? endPoint) ? [endPoint] : [];
+        address is DnsEndPoint name && _lastReachedEndPointByHost.TryGetValue(name, out IPEndPoint? endPoint) ? [endPoint] : [];
 
-    private void CacheResolvedAddress(Target reached)
+    private void CacheResolvedAddress(DialTarget reachedTarget)
     {
-        if (reached.Address is not DnsEndPoint name)
+        if (reachedTarget.Address is not DnsEndPoint name)
             return;
-        if (_lastReached.Count >= CachedHostNamesMax)
-            _lastReached.Clear();
-        _lastReached[name] = reached.Resolved;
+        if (_lastReachedEndPointByHost.Count >= CachedHostNamesMax)
+            _lastReachedEndPointByHost.Clear();
+        _lastReachedEndPointByHost[name] = reachedTarget.ResolvedEndPoint;
     }
 
-    private sealed record Target(EndPoint Address, IPEndPoint Resolved);
+    private sealed record DialTarget(EndPoint Address, IPEndPoint ResolvedEndPoint);
 
     // The connection attempts in progress. A connect cannot be interrupted on every system, so they are non-blocking and polled.
     private sealed class ParallelConnectAttempts : IDisposable
     {
-        private readonly Queue<Target> _waiting = [];
-        private readonly Dictionary<Socket, Target> _inProgress = [];
-        private long _lastStartedAt;
+        private readonly Queue<DialTarget> _waitingTargets = [];
+        private readonly Dictionary<Socket, DialTarget> _connectingSockets = [];
+        private long _lastAttemptStartedAt;
 
-        public bool AreExhausted => _waiting.Count == 0 && _inProgress.Count == 0;
+        public bool AreExhausted => _waitingTargets.Count == 0 && _connectingSockets.Count == 0;
 
         public SocketException Failure { get; set; } = new((int)SocketError.HostNotFound);
 
         public void Add(EndPoint address, IPEndPoint[] endPoints)
         {
-            foreach (Target target in endPoints.Select(endPoint => new Target(address, endPoint)).Where(target => !_waiting.Contains(target)))
-                _waiting.Enqueue(target);
+            foreach (DialTarget target in endPoints.Select(endPoint => new DialTarget(address, endPoint)).Where(
+                target => !_waitingTargets.Contains(target)))
+                _waitingTargets.Enqueue(target);
         }
 
         // Starts the next attempt if it is due, and waits briefly. The caller owns a returned socket.
-        public (Socket, Target)? Poll()
+        public (Socket, DialTarget)? Poll()
         {
-            while ((_inProgress.Count == 0 || Time.GetElapsedTime(_lastStartedAt) >= AttemptDelay) && _waiting.TryDequeue(out Target? next))
-                Begin(next);
-            if (_inProgress.Count == 0)
+            while ((_connectingSockets.Count == 0 || Clock.GetElapsedTime(_lastAttemptStartedAt) >= AttemptDelay)
+                && _waitingTargets.TryDequeue(out DialTarget? nextTarget))
+                Begin(nextTarget);
+            if (_connectingSockets.Count == 0)
                 return null;
-            (List<Socket> writable, List<Socket> failed) = ([.. _inProgress.Keys], [.. _inProgress.Keys]);
-            Socket.Select(null, writable, failed, PollInterval);
-            foreach (Socket socket in writable.Union(failed))
+            (List<Socket> writableSockets, List<Socket> failedSockets) = ([.. _connectingSockets.Keys], [.. _connectingSockets.Keys]);
+            Socket.Select(null, writableSockets, failedSockets, PollInterval);
+            foreach (Socket socket in writableSockets.Union(failedSockets))
             {
                 int error = (int)socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.Error)!;
-                _inProgress.Remove(socket, out Target? target);
+                _connectingSockets.Remove(socket, out DialTarget? target);
                 if (error == 0)
                     return (socket, target!);
                 Failure = new SocketException(error);
@@ -142,17 +145,17 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
 
         public void Dispose()
         {
-            foreach (Socket socket in _inProgress.Keys)
+            foreach (Socket socket in _connectingSockets.Keys)
                 socket.Dispose();
         }
 
-        private void Begin(Target target)
+        private void Begin(DialTarget target)
         {
             Socket? socket = null;
             try
             {
-                socket = new Socket(target.Resolved.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { Blocking = false };
-                socket.Connect(target.Resolved);
+                socket = new Socket(target.ResolvedEndPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { Blocking = false };
+                socket.Connect(target.ResolvedEndPoint);
             }
             catch (SocketException e)
             {
@@ -163,8 +166,8 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
                     return;
                 }
             }
-            _inProgress.Add(socket, target);
-            _lastStartedAt = Time.GetTimestamp();
+            _connectingSockets.Add(socket, target);
+            _lastAttemptStartedAt = Clock.GetTimestamp();
         }
     }
 }

@@ -19,25 +19,25 @@ internal sealed class SocketStream : ConnectionStream
 
     public override int TrySend(ReadOnlySpan<byte> bytes)
     {
-        int sent = _socket.Send(bytes, SocketFlags.None, out SocketError error);
-        return error == SocketError.Success ? sent : error == SocketError.WouldBlock ? 0 : throw new SocketException((int)error);
+        int sentBytes = _socket.Send(bytes, SocketFlags.None, out SocketError error);
+        return error == SocketError.Success ? sentBytes : error == SocketError.WouldBlock ? 0 : throw new SocketException((int)error);
     }
 
     public override void EnableTcpKeepalive(TimeSpan idleTimeout) => TcpKeepalive.Enable(_socket, idleTimeout);
 
     // Drains the socket first. Closing it with unread bytes sends a reset, and a peer on Windows then discards its own unread data (RFC 9112, 9.6).
-    public override void Linger()
+    public override void LingerBeforeClose()
     {
-        Span<byte> discarded = stackalloc byte[4096];
+        Span<byte> discardBuffer = stackalloc byte[4096];
         try
         {
             _socket.Shutdown(SocketShutdown.Send);
-            for ((int waits, int reads) = (0, 0); waits < LingerWaitsMax && reads < LingerReadsMax; reads++)
+            for ((int waitCount, int readCount) = (0, 0); waitCount < LingerWaitsMax && readCount < LingerReadsMax; readCount++)
             {
-                int? count = TryReceive(discarded, peeks: false);
+                int? count = TryReceive(discardBuffer, peeks: false);
                 if (count == 0)
                     return;
-                waits += count is null ? 1 : 0;
+                waitCount += count is null ? 1 : 0;
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)

@@ -19,21 +19,21 @@ internal static class TcpKeepalive
     /// <param name="idleTimeout">Rounded up to whole seconds, and at least two.</param>
     public static void Enable(Socket socket, TimeSpan idleTimeout)
     {
-        int seconds = (int)Math.Clamp(Math.Ceiling(idleTimeout.TotalSeconds), 2, IdleSecondsMax);
-        int probes = Math.Min(seconds - seconds / 2, ProbesMax);
+        int idleSeconds = (int)Math.Clamp(Math.Ceiling(idleTimeout.TotalSeconds), 2, IdleSecondsMax);
+        int probeCount = Math.Min(idleSeconds - idleSeconds / 2, ProbesMax);
         try
         {
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, seconds - probes);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, idleSeconds - probeCount);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 1);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, probes);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, probeCount);
             // No probes are sent while data is unacknowledged. Each system has its own option for that case.
             if (OperatingSystem.IsLinux())
-                socket.SetRawSocketOption(TcpOptionLevel, LinuxUserTimeoutOption, BitConverter.GetBytes(1000 * seconds));
+                socket.SetRawSocketOption(TcpOptionLevel, LinuxUserTimeoutOption, BitConverter.GetBytes(1000 * idleSeconds));
             else if (OperatingSystem.IsWindows())
-                socket.SetRawSocketOption(TcpOptionLevel, WindowsMaxRetransmissionOption, BitConverter.GetBytes(seconds));
+                socket.SetRawSocketOption(TcpOptionLevel, WindowsMaxRetransmissionOption, BitConverter.GetBytes(idleSeconds));
             else if (OperatingSystem.IsMacOS())
-                socket.SetRawSocketOption(TcpOptionLevel, MacRetransmissionDropOption, BitConverter.GetBytes(seconds));
+                socket.SetRawSocketOption(TcpOptionLevel, MacRetransmissionDropOption, BitConverter.GetBytes(idleSeconds));
         }
         catch (SocketException e) when (e.SocketErrorCode is SocketError.ProtocolOption or SocketError.InvalidArgument
             or SocketError.OperationNotSupported)

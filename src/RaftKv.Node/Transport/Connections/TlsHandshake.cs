@@ -34,20 +34,20 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     {
         if (!HasCredentials)
             return null;
-        byte? first = connection.Peek();
-        if (first != TlsHandshakeRecordType)
+        byte? firstByte = connection.Peek();
+        if (firstByte != TlsHandshakeRecordType)
         {
-            bool isRequired = options.Certificates?.RequiresTlsAt(listener) ?? options.RequiresSelfSignedTls;
-            return !isRequired ? null
-                : first is null ? HandshakeRefusal.Of(FrameStatus.NeedMore)
+            bool isTlsRequired = options.Certificates?.RequiresTlsAt(listener) ?? options.RequiresSelfSignedTls;
+            return !isTlsRequired ? null
+                : firstByte is null ? HandshakeRefusal.Of(FrameStatus.NeedMore)
                 : new HandshakeRefusal("it does not speak TLS", RefusalCode.TlsRequired);
         }
         if (options.Certificates is not { } source)
             return TryHandshake(() => SelfSignedTlsHandshake.Accept(connection, _protocols));
-        if (TryLoadCertificates(source.Current, out string? certificateError) is not var (context, policy, acceptsUnnamed))
+        if (TryLoadCertificates(source.Current, out string? certificateError) is not var (context, policy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
-        CertificateValidator validator = new(source, connection.Remote, wasDialed: false);
-        SslServerAuthenticationOptions tls = new()
+        CertificateValidator validator = new(source, connection.RemoteAddress, wasDialed: false);
+        SslServerAuthenticationOptions tlsOptions = new()
         {
             ServerCertificateContext = context,
             ClientCertificateRequired = true,
@@ -58,7 +58,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             RemoteCertificateValidationCallback = validator.Validate,
             AllowTlsResume = false,
         };
-        return Authenticate(connection, validator, acceptsUnnamed, stream => stream.AuthenticateAsServer(tls));
+        return Authenticate(connection, validator, acceptsMissingMemberUri, stream => stream.AuthenticateAsServer(tlsOptions));
     }
 
     /// <summary>Secures an outgoing connection to a given member, or to any member. Returns why that failed, or null.</summary>
@@ -66,10 +66,10 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     {
         if (options.Certificates is not { } source)
             return TryHandshake(() => SelfSignedTlsHandshake.Connect(connection, _protocols));
-        if (TryLoadCertificates(source.CurrentForDialing, out string? certificateError) is not var (context, policy, acceptsUnnamed))
+        if (TryLoadCertificates(source.CurrentForDialing, out string? certificateError) is not var (context, policy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
         CertificateValidator validator = new(source, address, wasDialed: true);
-        SslClientAuthenticationOptions tls = new()
+        SslClientAuthenticationOptions tlsOptions = new()
         {
             ClientCertificateContext = context,
             EnabledSslProtocols = Protocols(source.Policy),
@@ -79,8 +79,8 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             RemoteCertificateValidationCallback = validator.Validate,
             AllowTlsResume = false,
         };
-        HandshakeRefusal? refused = Authenticate(connection, validator, acceptsUnnamed, stream => stream.AuthenticateAsClient(tls));
-        return refused ?? HandshakeRefusal.Of(ValidateCertificateUris(connection, options, peer));
+        HandshakeRefusal? refusal = Authenticate(connection, validator, acceptsMissingMemberUri, stream => stream.AuthenticateAsClient(tlsOptions));
+        return refusal ?? HandshakeRefusal.Of(ValidateCertificateUris(connection, options, peer));
     }
 
     /// <summary>
@@ -90,34 +90,34 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     public static string? ValidateCertificateUris(PeerConnection connection, TcpTransportOptions options, NodeId member)
     {
         string clusterId = options.ClusterId;
-        if (connection.PeerCertificateUris is not { } names || names.Contains(TransportCertificates.UriOf(clusterId, member)))
+        if (connection.PeerCertificateUris is not { } certificateUris || certificateUris.Contains(TransportCertificates.UriOf(clusterId, member)))
             return null;
-        string found = names.Count == 0 ? "no member" : string.Join(" and ", names);
+        string certificateUrisText = certificateUris.Count == 0 ? "no member" : string.Join(" and ", certificateUris);
         if (member == NodeId.None || options.DiscoveryHandler is not null)
         {
-            string cluster = TransportCertificates.UriOfCluster(clusterId);
-            return names.Any(name => name.StartsWith(cluster, StringComparison.Ordinal))
+            string clusterUri = TransportCertificates.UriOfCluster(clusterId);
+            return certificateUris.Any(name => name.StartsWith(clusterUri, StringComparison.Ordinal))
                 ? null
-                : $"its certificate names {found}, not a member of {cluster}";
+                : $"its certificate names {certificateUrisText}, not a member of {clusterUri}";
         }
-        return $"its certificate names {found}, not {TransportCertificates.UriOf(clusterId, member)}";
+        return $"its certificate names {certificateUrisText}, not {TransportCertificates.UriOf(clusterId, member)}";
     }
 
     private static SslProtocols Protocols(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
 
     private HandshakeRefusal? Authenticate(
-        PeerConnection connection, CertificateValidator validator, bool acceptsUnnamed, Action<SslStream> authenticate)
+        PeerConnection connection, CertificateValidator validator, bool acceptsMissingMemberUri, Action<SslStream> authenticate)
     {
         SslStream stream = connection.BeginTls();
         HandshakeRefusal? failure = TryHandshake(() => authenticate(stream));
-        if ((failure ?? HandshakeRefusal.Of(validator.RejectionReason)) is { } refused)
-            return refused;
-        List<string> names = ReadSubjectAltUris(stream.RemoteCertificate);
-        connection.PeerCertificateUris = names.Count == 0 && acceptsUnnamed ? null : names;
-        connection.PeerSubject = stream.RemoteCertificate?.Subject;
-        CertificateMonitor.VerifiedChain verified = validator.VerifiedChain!;
-        connection.OnDisposed = () => options.CertificateMonitor.Remove(verified);
-        options.CertificateMonitor.Add(verified, connection.Close);
+        if ((failure ?? HandshakeRefusal.Of(validator.RejectionReason)) is { } refusal)
+            return refusal;
+        List<string> certificateUris = ReadSubjectAltUris(stream.RemoteCertificate);
+        connection.PeerCertificateUris = certificateUris.Count == 0 && acceptsMissingMemberUri ? null : certificateUris;
+        connection.PeerCertificateSubject = stream.RemoteCertificate?.Subject;
+        CertificateMonitor.VerifiedChain verifiedChain = validator.VerifiedChain!;
+        connection.OnDisposed = () => options.CertificateMonitor.Remove(verifiedChain);
+        options.CertificateMonitor.Add(verifiedChain, connection.Close);
         return null;
     }
 
@@ -159,9 +159,9 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     private static List<string> ReadSubjectAltUris(X509Certificate? certificate)
     {
         const string SubjectAltNameOid = "2.5.29.17";
-        List<string> names = [];
+        List<string> certificateUris = [];
         if ((certificate as X509Certificate2)?.Extensions[SubjectAltNameOid] is not { } extension)
-            return names;
+            return certificateUris;
         Asn1Tag uriTag = new(TagClass.ContextSpecific, 6);
         try
         {
@@ -169,7 +169,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             while (reader.HasData)
             {
                 if (reader.PeekTag() == uriTag)
-                    names.Add(reader.ReadCharacterString(UniversalTagNumber.IA5String, uriTag));
+                    certificateUris.Add(reader.ReadCharacterString(UniversalTagNumber.IA5String, uriTag));
                 else
                     reader.ReadEncodedValue();
             }
@@ -177,9 +177,9 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         catch (AsnContentException)
         {
             // A malformed extension names no member.
-            names.Clear();
+            certificateUris.Clear();
         }
-        return names;
+        return certificateUris;
     }
 
     // The result of checking the peer's certificate. Host names are checked only by a custom policy.

@@ -19,7 +19,7 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
             (PeerConnection? connection, string reason) = connector.Connect(NodeId.None, address, ConnectionPurpose.Discovery, token);
             if (connection is null)
                 return (null, reason);
-            using PeerConnection owned = connection;
+            using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             string localAddress = Send(connection, request);
@@ -48,7 +48,7 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
         string localAddress = OwnAddress(connection);
         FrameBuffer frames = new(connection.Format);
         frames.Add(FrameKind.PeerReport, PeerReportCodec.Encode(report with { Address = report.Address.Length > 0 ? report.Address : localAddress }));
-        connection.Send(frames.Written.Span);
+        connection.Send(frames.WrittenMemory.Span);
         return localAddress;
     }
 

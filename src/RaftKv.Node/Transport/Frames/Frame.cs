@@ -49,9 +49,9 @@ internal static class Frame
         kind = default;
         body = default;
         Span<byte> header = stackalloc byte[HeaderBytes];
-        int available = (int)Math.Min(received.Length, HeaderBytes);
-        received.Slice(0, available).CopyTo(header);
-        FrameStatus status = CheckHeader(header[..available], format, bodyBytesMax);
+        int availableBytes = (int)Math.Min(received.Length, HeaderBytes);
+        received.Slice(0, availableBytes).CopyTo(header);
+        FrameStatus status = CheckHeader(header[..availableBytes], format, bodyBytesMax);
         if (status != FrameStatus.Done)
             return status;
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(header[8..]);
@@ -72,9 +72,10 @@ internal static class Frame
     public static bool ContainsHeader(ReadOnlySpan<byte> bytes, WireFormat format)
     {
         ReadOnlySpan<byte> prefix = [Magic & 0xFF, Magic >> 8, format.Version];
-        for (int at; (at = bytes.IndexOf(prefix)) >= 0 && bytes.Length - at >= HeaderBytes; bytes = bytes[(at + 1)..])
+        for (int prefixOffset; (prefixOffset = bytes.IndexOf(prefix)) >= 0
+            && bytes.Length - prefixOffset >= HeaderBytes; bytes = bytes[(prefixOffset + 1)..])
         {
-            if (CheckHeader(bytes.Slice(at, HeaderBytes), format, int.MaxValue) == FrameStatus.Done)
+            if (CheckHeader(bytes.Slice(prefixOffset, HeaderBytes), format, int.MaxValue) == FrameStatus.Done)
                 return true;
         }
         return false;

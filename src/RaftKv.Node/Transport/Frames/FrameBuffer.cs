@@ -11,56 +11,56 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
     private const int InitialBytes = 16 * 1024;
 
     private byte[] _bytes = new byte[InitialBytes];
-    private byte[] _compressed = [];
+    private byte[] _compressionBuffer = [];
     private int _frameStart;
-    private int _written;
+    private int _writtenCount;
 
     /// <summary>Whether a frame was begun and not ended.</summary>
     public bool HasOpenFrame { get; private set; }
 
     public WireFormat Format => format;
 
-    public int Length => _written;
+    public int Length => _writtenCount;
 
     /// <summary>The total size of the added messages, as measured by <see cref="EncodedSize"/>.</summary>
     public long MessageBytes { get; private set; }
 
-    public ReadOnlyMemory<byte> Written => _bytes.AsMemory(0, _written);
+    public ReadOnlyMemory<byte> WrittenMemory => _bytes.AsMemory(0, _writtenCount);
 
     /// <summary>Starts a frame; the body is then written through <see cref="IBufferWriter{T}"/>.</summary>
-    public void Begin()
+    public void BeginFrame()
     {
-        _frameStart = _written;
+        _frameStart = _writtenCount;
         Reserve(Frame.HeaderBytes);
-        _written += Frame.HeaderBytes;
+        _writtenCount += Frame.HeaderBytes;
         HasOpenFrame = true;
     }
 
     /// <summary>Ends a frame.</summary>
-    public void End(FrameKind kind) => End(kind, format, int.MaxValue);
+    public void EndFrame(FrameKind kind) => EndFrame(kind, format, int.MaxValue);
 
     /// <summary>
     /// Ends a frame in a format that was not known when it was begun. A long body is compressed if the connection has negotiated that and it saves
     /// enough.
     /// </summary>
-    public void End(FrameKind kind, WireFormat negotiated, int compressionThresholdBytes)
+    public void EndFrame(FrameKind kind, WireFormat negotiatedFormat, int compressionThresholdBytes)
     {
         HasOpenFrame = false;
         int bodyStart = _frameStart + Frame.HeaderBytes;
-        if (negotiated.SupportsCompression && _written - bodyStart >= compressionThresholdBytes && Compress(bodyStart))
+        if (negotiatedFormat.SupportsCompression && _writtenCount - bodyStart >= compressionThresholdBytes && Compress(bodyStart))
             kind |= FrameCompression.CompressedFlag;
-        Frame.WriteHeader(_bytes.AsSpan(_frameStart, _written - _frameStart), kind, negotiated);
+        Frame.WriteHeader(_bytes.AsSpan(_frameStart, _writtenCount - _frameStart), kind, negotiatedFormat);
     }
 
     /// <summary>Adds a message to the open frame, with a 4-byte length prefix.</summary>
     public void AddMessage(Message message)
     {
-        int start = _written;
+        int start = _writtenCount;
         Reserve(sizeof(uint));
-        _written += sizeof(uint);
+        _writtenCount += sizeof(uint);
         MessageCodec.Write(message, this);
-        BinaryPrimitives.WriteUInt32LittleEndian(_bytes.AsSpan(start), (uint)(_written - start - sizeof(uint)));
-        MessageBytes += _written - start;
+        BinaryPrimitives.WriteUInt32LittleEndian(_bytes.AsSpan(start), (uint)(_writtenCount - start - sizeof(uint)));
+        MessageBytes += _writtenCount - start;
     }
 
     /// <summary>Returns a message's size including its length prefix.</summary>
@@ -68,54 +68,54 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
 
     public void Add(FrameKind kind, ReadOnlySpan<byte> body)
     {
-        Begin();
+        BeginFrame();
         this.Write(body);
-        End(kind);
+        EndFrame(kind);
     }
 
     public void Clear()
     {
-        (_written, MessageBytes, HasOpenFrame) = (0, 0, false);
+        (_writtenCount, MessageBytes, HasOpenFrame) = (0, 0, false);
         if (_bytes.Length > RetainedCapacityMax)
             _bytes = new byte[InitialBytes];
-        if (_compressed.Length > RetainedCapacityMax)
-            _compressed = [];
+        if (_compressionBuffer.Length > RetainedCapacityMax)
+            _compressionBuffer = [];
     }
 
     public void Advance(int count)
     {
-        Invariant.Check(count >= 0 && count <= _bytes.Length - _written);
-        _written += count;
+        Invariant.Check(count >= 0 && count <= _bytes.Length - _writtenCount);
+        _writtenCount += count;
     }
 
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
         Reserve(Math.Max(sizeHint, 256));
-        return _bytes.AsMemory(_written);
+        return _bytes.AsMemory(_writtenCount);
     }
 
     public Span<byte> GetSpan(int sizeHint = 0)
     {
         Reserve(Math.Max(sizeHint, 256));
-        return _bytes.AsSpan(_written);
+        return _bytes.AsSpan(_writtenCount);
     }
 
     private bool Compress(int bodyStart)
     {
-        Span<byte> body = _bytes.AsSpan(bodyStart, _written - bodyStart);
-        if (_compressed.Length < body.Length)
-            _compressed = new byte[body.Length];
-        int length = FrameCompression.Compress(body, _compressed);
+        Span<byte> body = _bytes.AsSpan(bodyStart, _writtenCount - bodyStart);
+        if (_compressionBuffer.Length < body.Length)
+            _compressionBuffer = new byte[body.Length];
+        int length = FrameCompression.Compress(body, _compressionBuffer);
         if (length == 0)
             return false;
-        _compressed.AsSpan(0, length).CopyTo(body);
-        _written = bodyStart + length;
+        _compressionBuffer.AsSpan(0, length).CopyTo(body);
+        _writtenCount = bodyStart + length;
         return true;
     }
 
     private void Reserve(int count)
     {
-        if (_bytes.Length - _written < count)
-            Array.Resize(ref _bytes, Math.Max(_bytes.Length * 2, _written + count));
+        if (_bytes.Length - _writtenCount < count)
+            Array.Resize(ref _bytes, Math.Max(_bytes.Length * 2, _writtenCount + count));
     }
 }

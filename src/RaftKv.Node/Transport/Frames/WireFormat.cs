@@ -5,8 +5,8 @@ namespace RaftKv.Node.Transport;
 /// <summary>The frame format of one connection, as negotiated in its handshake.</summary>
 /// <param name="ClusterTag">CRC-32C of the cluster's name, in every frame.</param>
 /// <param name="Version">The negotiated version. It is 0 during the handshake, whose frames are the same in all versions.</param>
-/// <param name="Features">The optional features that both sides support, as bits such as <see cref="CompressionFlag"/>.</param>
-internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte Features = 0)
+/// <param name="FeatureFlags">The optional features that both sides support, as bits such as <see cref="CompressionFlag"/>.</param>
+internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte FeatureFlags = 0)
 {
     /// <summary>The version of the handshake's own frames.</summary>
     public const byte HandshakeVersion = 0;
@@ -37,25 +37,25 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     private const byte MembershipSafetyChecksFlag = 32;
 
     /// <summary>Whether the peer supports the leader's quorum and catch-up checks of membership changes, and forced changes.</summary>
-    public bool SupportsMembershipSafetyChecks => (Features & MembershipSafetyChecksFlag) != 0;
+    public bool SupportsMembershipSafetyChecks => (FeatureFlags & MembershipSafetyChecksFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Repair"/>.</summary>
-    public bool SupportsLogRepair => (Features & LogRepairFlag) != 0;
+    public bool SupportsLogRepair => (FeatureFlags & LogRepairFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Attestation"/>.</summary>
-    public bool SupportsAttestation => (Features & AttestationFlag) != 0;
+    public bool SupportsAttestation => (FeatureFlags & AttestationFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Datagram"/>.</summary>
-    public bool SupportsDatagrams => (Features & DatagramsFlag) != 0;
+    public bool SupportsDatagrams => (FeatureFlags & DatagramsFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.IdentityUpdate"/>.</summary>
-    public bool SupportsIdentityUpdates => (Features & IdentityUpdatesFlag) != 0;
+    public bool SupportsIdentityUpdates => (FeatureFlags & IdentityUpdatesFlag) != 0;
 
     /// <summary>Whether the other side sends and expects <see cref="FrameKind.Keepalive"/>.</summary>
-    public bool SupportsKeepalive => (Features & KeepaliveFlag) != 0;
+    public bool SupportsKeepalive => (FeatureFlags & KeepaliveFlag) != 0;
 
     /// <summary>Whether bodies may be compressed.</summary>
-    public bool SupportsCompression => (Features & CompressionFlag) != 0;
+    public bool SupportsCompression => (FeatureFlags & CompressionFlag) != 0;
 
     /// <summary>Returns the format of a cluster's handshake frames.</summary>
     public static WireFormat ForHandshake(string clusterId) =>

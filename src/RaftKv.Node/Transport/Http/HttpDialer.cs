@@ -27,15 +27,15 @@ internal sealed class HttpDialer(string clusterId)
     /// <exception cref="IOException">No member is reachable through the port.</exception>
     public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? onAccepted, CancellationToken token)
     {
-        HttpVariant? known = _workingVariants.GetValueOrDefault(address);
-        foreach (HttpVariant variant in Variants.OrderBy(variant => variant != known))
+        HttpVariant? cachedVariant = _workingVariants.GetValueOrDefault(address);
+        foreach (HttpVariant variant in Variants.OrderBy(variant => variant != cachedVariant))
         {
-            if (await TryDialAsync(address, variant, onAccepted, token).ConfigureAwait(false) is not { } opened)
+            if (await TryDialAsync(address, variant, onAccepted, token).ConfigureAwait(false) is not { } openedTunnel)
                 continue;
             if (_workingVariants.Count >= CachedAddressesMax)
                 _workingVariants.Clear();
             _workingVariants[address] = variant;
-            return opened;
+            return openedTunnel;
         }
         throw new IOException("its port responds to neither HTTP nor HTTPS, or requires a client certificate");
     }
@@ -51,7 +51,7 @@ internal sealed class HttpDialer(string clusterId)
         {
             await socket.ConnectAsync(address, token).ConfigureAwait(false);
             onAccepted?.Invoke();
-            IPAddress local = ((IPEndPoint)socket.LocalEndPoint!).Address;
+            IPAddress localIp = ((IPEndPoint)socket.LocalEndPoint!).Address;
             using HttpRequestMessage request = CreateRequest(address, variant);
             response = await client.SendAsync(request, token).ConfigureAwait(false);
             // Kestrel responds with 400 to HTTP/1.1 on an HTTP/2 port, and other servers to plain HTTP on a TLS port.
@@ -60,7 +60,7 @@ internal sealed class HttpDialer(string clusterId)
             if (response.StatusCode != (variant.Version == HttpVersion.Version11 ? HttpStatusCode.SwitchingProtocols : HttpStatusCode.OK))
                 throw new IOException(Describe(response.StatusCode));
             tunnel = new HttpTunnel(await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false), Release);
-            return (tunnel, local);
+            return (tunnel, localIp);
         }
         catch (Exception e) when (e is HttpRequestException or HttpIOException)
         {

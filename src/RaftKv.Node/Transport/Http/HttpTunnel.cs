@@ -18,7 +18,7 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
     /// <summary>The header that names the cluster, for applications with several stores.</summary>
     public const string ClusterHeader = "RaftKv-Cluster";
 
-    private readonly CancellationTokenSource _closing = new();
+    private readonly CancellationTokenSource _closeCancellation = new();
     private readonly Lock _lock = new();
     private int _activeCallCount;
     private bool _isClosed;
@@ -38,7 +38,7 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
         using CallScope call = BeginCall(cancellationToken);
         try
         {
-            return await inner.ReadAsync(buffer, _closing.Token).ConfigureAwait(false);
+            return await inner.ReadAsync(buffer, _closeCancellation.Token).ConfigureAwait(false);
         }
         catch (IOException)
         {
@@ -50,13 +50,13 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
         using CallScope call = BeginCall(cancellationToken);
-        await inner.WriteAsync(buffer, _closing.Token).ConfigureAwait(false);
+        await inner.WriteAsync(buffer, _closeCancellation.Token).ConfigureAwait(false);
     }
 
     public override async Task FlushAsync(CancellationToken cancellationToken)
     {
         using CallScope call = BeginCall(cancellationToken);
-        await inner.FlushAsync(_closing.Token).ConfigureAwait(false);
+        await inner.FlushAsync(_closeCancellation.Token).ConfigureAwait(false);
     }
 
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
@@ -79,7 +79,7 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
             _isClosed = true;
             _activeCallCount++;
         }
-        _closing.Cancel();
+        _closeCancellation.Cancel();
         EndCall();
     }
 

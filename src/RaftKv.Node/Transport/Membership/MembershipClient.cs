@@ -22,13 +22,13 @@ internal sealed class MembershipClient(PeerConnector connector)
             (PeerConnection? connection, HandshakeRefusal? refusal) = connector.TryConnect(member, address, ConnectionPurpose.Membership, token);
             if (connection is null)
                 return new MembershipCallResult(null, WasSent: false, refusal!.Text) { Code = refusal.Code };
-            using PeerConnection owned = connection;
+            using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             FrameBuffer frames = new(connection.Format);
             frames.Add(FrameKind.MembershipRequest, request.Encode(connection.Format.SupportsMembershipSafetyChecks));
             wasSent = true;
-            connection.Send(frames.Written.Span);
+            connection.Send(frames.WrittenMemory.Span);
             FrameStatus status =
                 FrameReader.Read(connection, connection.Format, MembershipResponse.BytesMax, out FrameKind kind, out byte[] body);
             return (status, kind) switch

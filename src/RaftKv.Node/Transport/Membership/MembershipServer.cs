@@ -10,7 +10,7 @@ internal sealed class MembershipServer(TcpTransportOptions options)
     // Each may wait for a full request timeout. More than this many indicates a client that does not wait for its responses.
     private const int ConcurrencyMax = 16;
 
-    private int _activeRequests;
+    private int _activeRequestCount;
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     /// <param name="connection">The connection, after the handshake.</param>
@@ -21,13 +21,13 @@ internal sealed class MembershipServer(TcpTransportOptions options)
     {
         try
         {
-            return Interlocked.Increment(ref _activeRequests) > ConcurrencyMax
+            return Interlocked.Increment(ref _activeRequestCount) > ConcurrencyMax
                 ? Refuse(connection, "too many membership requests are in flight")
                 : Respond(connection, from, isPeer, stopping);
         }
         finally
         {
-            Interlocked.Decrement(ref _activeRequests);
+            Interlocked.Decrement(ref _activeRequestCount);
         }
     }
 
@@ -51,7 +51,7 @@ internal sealed class MembershipServer(TcpTransportOptions options)
         responseTask.Wait(stopping);
         FrameBuffer frames = new(connection.Format);
         frames.Add(FrameKind.MembershipResponse, responseTask.Result.Encode(connection.Format.SupportsMembershipSafetyChecks));
-        connection.Send(frames.Written.Span);
+        connection.Send(frames.WrittenMemory.Span);
         return "";
     }
 

@@ -23,8 +23,8 @@ internal sealed class OperatorConnection : IOperatorConnection
 
     public string Remote { get; }
 
-    /// <inheritdoc cref="PeerConnection.PeerSubject"/>
-    public string? CertificateSubject => _connection.PeerSubject;
+    /// <inheritdoc cref="PeerConnection.PeerCertificateSubject"/>
+    public string? CertificateSubject => _connection.PeerCertificateSubject;
 
     /// <summary>Why the other side refused this one; null until <see cref="Receive"/> has thrown for that reason.</summary>
     public HandshakeRefusal? Refusal { get; private set; }
@@ -37,7 +37,7 @@ internal sealed class OperatorConnection : IOperatorConnection
         _frames.Add(FrameKind.OperatorMessage, message);
         WithDeadline(() =>
         {
-            _connection.Send(_frames.Written.Span);
+            _connection.Send(_frames.WrittenMemory.Span);
             return [];
         });
     }

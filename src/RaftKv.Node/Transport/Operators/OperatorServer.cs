@@ -9,7 +9,7 @@ internal sealed class OperatorServer(TcpTransportOptions options)
     // The timeout for each message. It is needed because a stalled backup download keeps the store from reclaiming space.
     private static readonly TimeSpan MessageTimeout = TimeSpan.FromMinutes(1);
 
-    private int _activeConnections;
+    private int _activeConnectionCount;
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     public string Serve(PeerConnection connection, string remote, CancellationToken stopping)
@@ -17,23 +17,23 @@ internal sealed class OperatorServer(TcpTransportOptions options)
         try
         {
             OperatorHandler? handler = options.GetOperatorHandler?.Invoke();
-            HandshakeRefusal? refused = Interlocked.Increment(ref _activeConnections) > ConcurrencyMax ? new("too many operators are connected")
+            HandshakeRefusal? refusal = Interlocked.Increment(ref _activeConnectionCount) > ConcurrencyMax ? new("too many operators are connected")
                 : handler is null ? new("it serves no operators on this port", RefusalCode.OperatorsNotServed)
                 : CheckSecurity(connection);
-            if (refused is not null)
+            if (refusal is not null)
             {
-                HandshakeRefusal.Send(connection, connection.Format, refused.Text, refused.Code);
-                return refused.Text;
+                HandshakeRefusal.Send(connection, connection.Format, refusal.Text, refusal.Code);
+                return refusal.Text;
             }
-            using OperatorConnection admitted = new(connection, remote, options.Clock, MessageTimeout, stopping);
-            admitted.Send([]);
-            handler!(admitted, stopping);
-            admitted.WaitForClose();
+            using OperatorConnection operatorConnection = new(connection, remote, options.Clock, MessageTimeout, stopping);
+            operatorConnection.Send([]);
+            handler!(operatorConnection, stopping);
+            operatorConnection.WaitForClose();
             return "";
         }
         finally
         {
-            Interlocked.Decrement(ref _activeConnections);
+            Interlocked.Decrement(ref _activeConnectionCount);
         }
     }
 

@@ -24,7 +24,7 @@ internal sealed class CommitMessageCoalescer : IDisposable
     private static readonly TimeSpan NoDelayAfterForwardingPeriod = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _clock;
     private readonly ITimer _timer;
 
     // When the last message was queued, if it carried only the commit index.
@@ -33,12 +33,12 @@ internal sealed class CommitMessageCoalescer : IDisposable
     private int _quickFollowUpCount;
 
     /// <summary>Creates the delay for one peer.</summary>
-    /// <param name="time">The clock.</param>
+    /// <param name="clock">The clock.</param>
     /// <param name="send">Sends any messages that are still waiting.</param>
-    public CommitMessageCoalescer(TimeProvider time, Action send)
+    public CommitMessageCoalescer(TimeProvider clock, Action send)
     {
-        _time = time;
-        _timer = time.CreateTimer(static send => ((Action)send!)(), send, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _clock = clock;
+        _timer = clock.CreateTimer(static send => ((Action)send!)(), send, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Records a message that was just queued, and returns whether it may wait for the next one.</summary>
@@ -46,11 +46,11 @@ internal sealed class CommitMessageCoalescer : IDisposable
     {
         lock (_lock)
         {
-            long now = _time.GetTimestamp();
-            long? previous = _commitQueuedAt;
-            if (previous is { } queuedAt)
+            long now = _clock.GetTimestamp();
+            long? previousCommitQueuedAt = _commitQueuedAt;
+            if (previousCommitQueuedAt is { } queuedAt)
             {
-                _quickFollowUpCount = _time.GetElapsedTime(queuedAt, now) <= FollowUpWindow
+                _quickFollowUpCount = _clock.GetElapsedTime(queuedAt, now) <= FollowUpWindow
                     ? Math.Min(_quickFollowUpCount + 1, QuickFollowUpCountMin)
                     : 0;
             }
@@ -58,9 +58,9 @@ internal sealed class CommitMessageCoalescer : IDisposable
                 _forwardedAt = now;
             _commitQueuedAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
             // Never delay two in a row, because the second would postpone the timer of the first.
-            if (_commitQueuedAt is null || previous is not null || _quickFollowUpCount < QuickFollowUpCountMin)
+            if (_commitQueuedAt is null || previousCommitQueuedAt is not null || _quickFollowUpCount < QuickFollowUpCountMin)
                 return false;
-            if (_forwardedAt is { } forwarded && _time.GetElapsedTime(forwarded, now) < NoDelayAfterForwardingPeriod)
+            if (_forwardedAt is { } forwardedAt && _clock.GetElapsedTime(forwardedAt, now) < NoDelayAfterForwardingPeriod)
                 return false;
             return _timer.Change(DelayMax, Timeout.InfiniteTimeSpan);
         }

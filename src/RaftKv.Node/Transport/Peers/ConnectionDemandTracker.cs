@@ -9,7 +9,7 @@ internal sealed class ConnectionDemandTracker(TimeSpan idleTimeout, TimeProvider
     private readonly Lock _lock = new();
     private volatile bool _isPersistent = true;
     private volatile bool _hasDemand;
-    private volatile bool _isRunning;
+    private volatile bool _isThreadRunning;
     private bool _isEnabled;
     private long _lastNeededAt;
 
@@ -39,14 +39,14 @@ internal sealed class ConnectionDemandTracker(TimeSpan idleTimeout, TimeProvider
         _hasDemand = true;
         // End writes the other flag and then reads this one. Without a full fence, each could miss the other's write.
         Interlocked.MemoryBarrier();
-        if (!_isRunning)
+        if (!_isThreadRunning)
             StartIfNeeded();
     }
 
     /// <summary>Called when the thread exits.</summary>
     public void OnThreadExited()
     {
-        _isRunning = false;
+        _isThreadRunning = false;
         StartIfNeeded();
     }
 
@@ -54,9 +54,9 @@ internal sealed class ConnectionDemandTracker(TimeSpan idleTimeout, TimeProvider
     {
         lock (_lock)
         {
-            if (!_isEnabled || _isRunning || !(_isPersistent || _hasDemand))
+            if (!_isEnabled || _isThreadRunning || !(_isPersistent || _hasDemand))
                 return;
-            (_isRunning, _lastNeededAt) = (true, time.GetTimestamp());
+            (_isThreadRunning, _lastNeededAt) = (true, time.GetTimestamp());
         }
         startThread();
     }

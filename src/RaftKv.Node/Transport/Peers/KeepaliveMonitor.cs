@@ -11,9 +11,9 @@ namespace RaftKv.Node.Transport;
 internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleTimeout, Action send)
 {
     // Slightly less than one wait, so that every wait without data is followed by a keepalive.
-    private static readonly TimeSpan Interval = 0.8 * ConnectionStream.PollTimeout;
+    private static readonly TimeSpan SendInterval = 0.8 * ConnectionStream.PollTimeout;
 
-    private long _sentAt = ThreadTimeProvider.Instance.GetTimestamp();
+    private long _lastSentAt = ThreadTimeProvider.Instance.GetTimestamp();
 
     /// <summary>The callback for <see cref="PeerConnection.SetReceiveCallback"/>.</summary>
     public void Check()
@@ -27,9 +27,9 @@ internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleT
     public void SendIfDue()
     {
         long now = ThreadTimeProvider.Instance.GetTimestamp();
-        if (ThreadTimeProvider.Instance.GetElapsedTime(_sentAt, now) < Interval)
+        if (ThreadTimeProvider.Instance.GetElapsedTime(_lastSentAt, now) < SendInterval)
             return;
-        _sentAt = now;
+        _lastSentAt = now;
         send();
     }
 }

@@ -13,8 +13,8 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     // Fewer bytes than this do not count as progress on a frame.
     private const int ProgressBytesMin = 32 * 1024;
 
-    private readonly List<(GroupId Group, LogIndex Applied)> _progress = [];
-    private byte[] _decompressed = [];
+    private readonly List<(GroupId Group, LogIndex Applied)> _appliedIndexes = [];
+    private byte[] _decompressionBuffer = [];
 
     /// <summary>Runs until the connection ends. Returns <see cref="FrameStatus.NeedMore"/> if the peer closed it, and otherwise the error.</summary>
     public FrameStatus Run(CancellationToken stopping)
@@ -29,16 +29,16 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
         long bytesAtStart = 0;
         do
         {
-            ReadOnlySequence<byte> unreadBytes = connection.Received.Unread;
+            ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
             long length = unreadBytes.Length;
             List<Message> messages = [];
             FrameStatus status = ReadFrames(ref unreadBytes, messages);
             long remainingBytes = unreadBytes.Length;
             if (remainingBytes < length)
                 receiver.Received(peer, length - remainingBytes);
-            connection.Received.Consume(length - remainingBytes);
-            if (_decompressed.Length > RetainedCapacityMax)
-                _decompressed = [];
+            connection.ReceiveBuffer.Consume(length - remainingBytes);
+            if (_decompressionBuffer.Length > RetainedCapacityMax)
+                _decompressionBuffer = [];
             // Stop the deadline: local processing does not count against it, and the next frame gets its own.
             if (remainingBytes < length && deadline.IsRunning)
                 deadline.Stop();
@@ -60,17 +60,17 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     // hours.
     private bool HasProgressed(long bytesAtStart)
     {
-        ReadOnlySpan<byte> newBytes = connection.Received.Unread.FirstSpan[(int)bytesAtStart..];
+        ReadOnlySpan<byte> newBytes = connection.ReceiveBuffer.UnreadBytes.FirstSpan[(int)bytesAtStart..];
         return newBytes.Length >= ProgressBytesMin && !Frame.ContainsHeader(newBytes, connection.Format);
     }
 
     // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
     private void Deliver(List<Message> messages, KeepaliveMonitor? keepalive, CancellationToken stopping)
     {
-        Task delivery = receiver.ReceiveAsync(messages, stopping).AsTask();
-        while (keepalive is not null && !delivery.IsCompleted && Task.WaitAny([delivery], ConnectionStream.PollTimeout) < 0)
+        Task deliveryTask = receiver.ReceiveAsync(messages, stopping).AsTask();
+        while (keepalive is not null && !deliveryTask.IsCompleted && Task.WaitAny([deliveryTask], ConnectionStream.PollTimeout) < 0)
             keepalive.SendIfDue();
-        delivery.GetAwaiter().GetResult();
+        deliveryTask.GetAwaiter().GetResult();
     }
 
     private void SendKeepalive()
@@ -99,19 +99,19 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     private bool TryHandleFrame(FrameKind kind, ReadOnlySpan<byte> body, List<Message> messages) => kind switch
     {
         FrameKind.Messages => TryReadMessages(body, messages),
-        FrameKind.Progress => TryHandleProgress(body),
+        FrameKind.Progress => TryHandleAppliedIndexes(body),
         FrameKind.Messages | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
-            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressed, out int length) =>
-            TryReadMessages(_decompressed.AsSpan(0, length), messages),
-        FrameKind.Members => TryHandleMembers(body),
+            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
+            TryReadMessages(_decompressionBuffer.AsSpan(0, length), messages),
+        FrameKind.Members => TryHandleConfigurationAnnouncement(body),
         FrameKind.Repair => TryHandleRepair(body),
         FrameKind.Attestation => TryHandleAttestation(body),
         FrameKind.Datagram => TryHandleDatagram(body),
         FrameKind.IdentityUpdate => TryHandleIdentityUpdate(body),
         FrameKind.Keepalive => true,
         FrameKind.Repair | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
-            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressed, out int length) =>
-            TryHandleRepair(_decompressed.AsSpan(0, length)),
+            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
+            TryHandleRepair(_decompressionBuffer.AsSpan(0, length)),
         _ => false,
     };
 
@@ -133,16 +133,16 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
         return body.IsEmpty;
     }
 
-    private bool TryHandleProgress(ReadOnlySpan<byte> body)
+    private bool TryHandleAppliedIndexes(ReadOnlySpan<byte> body)
     {
-        if (!AppliedIndexFrameCodec.TryRead(body, _progress))
+        if (!AppliedIndexFrameCodec.TryRead(body, _appliedIndexes))
             return false;
-        foreach ((GroupId group, LogIndex applied) in _progress)
-            receiver.PeerApplied(peer, group, applied);
+        foreach ((GroupId group, LogIndex appliedIndex) in _appliedIndexes)
+            receiver.PeerApplied(peer, group, appliedIndex);
         return true;
     }
 
-    private bool TryHandleMembers(ReadOnlySpan<byte> body)
+    private bool TryHandleConfigurationAnnouncement(ReadOnlySpan<byte> body)
     {
         if (ConfigurationFrameCodec.Decode(body) is not { } message)
             return false;

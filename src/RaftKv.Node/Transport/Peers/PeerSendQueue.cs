@@ -9,7 +9,7 @@ namespace RaftKv.Node.Transport;
 /// add, and the thread that holds the connection takes.
 /// </summary>
 /// <remarks>Messages are encoded immediately into pooled buffers (portions), so the queue keeps no reference to a message.</remarks>
-internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
+internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
 {
     // A portion becomes one frame, so that a long queue does not become one huge array.
     private const int FrameTargetBytes = 256 * 1024;
@@ -19,15 +19,15 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
 
     private readonly Lock _lock = new();
     private readonly SortedList<GroupId, LogIndex> _appliedIndexes = [];
-    private readonly SortedSet<GroupId> _groupsWithNewProgress = [];
+    private readonly SortedSet<GroupId> _groupsWithNewAppliedIndex = [];
     private readonly SortedList<GroupId, MemberNotice> _configurationAnnouncements = [];
-    private readonly List<(GroupId Group, LogIndex Applied)> _progress = [];
+    private readonly List<(GroupId Group, LogIndex Applied)> _takenAppliedIndexes = [];
     private readonly Stack<FrameBuffer> _bufferPool = new(PooledBuffersMax);
     private List<FrameBuffer> _queuedFrames = [];
     private List<FrameBuffer> _takenFrames = [];
 
     // A list is enough: few members have damaged logs at any time, and each has one request in flight.
-    private readonly List<RepairNotice> _repairs = [];
+    private readonly List<RepairNotice> _repairMessages = [];
 
     // At most one digest and one verdict for each group.
     private readonly SortedList<(GroupId Group, bool IsVerdict), AttestationNotice> _attestations = [];
@@ -55,8 +55,8 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
         {
             lock (_lock)
             {
-                return (_areMessagesDue && _queuedFrames.Count > 0) || _groupsWithNewProgress.Count > 0 || _configurationAnnouncements.Count > 0
-                    || _repairs.Count > 0
+                return (_areMessagesDue && _queuedFrames.Count > 0) || _groupsWithNewAppliedIndex.Count > 0 || _configurationAnnouncements.Count > 0
+                    || _repairMessages.Count > 0
                     || _attestations.Count > 0 || _datagrams.Count > 0 || _isIdentityUpdateDue || _isKeepaliveDue;
             }
         }
@@ -75,7 +75,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
         int bytes = FrameBuffer.EncodedSize(message);
         lock (_lock)
         {
-            if (_isClosed || !budget.TryReserve(_reservedBytes, bytes))
+            if (_isClosed || !memoryLimiter.TryReserve(_reservedBytes, bytes))
                 return false;
             _queuedBytes += bytes;
             _reservedBytes += bytes;
@@ -90,14 +90,14 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
     }
 
     /// <summary>Queues a group's applied index, replacing any queued value.</summary>
-    public void SetApplied(GroupId group, LogIndex applied)
+    public void SetAppliedIndex(GroupId group, LogIndex appliedIndex)
     {
         lock (_lock)
         {
-            if (_appliedIndexes.TryGetValue(group, out LogIndex known) && known == applied)
+            if (_appliedIndexes.TryGetValue(group, out LogIndex previousAppliedIndex) && previousAppliedIndex == appliedIndex)
                 return;
-            _appliedIndexes[group] = applied;
-            _groupsWithNewProgress.Add(group);
+            _appliedIndexes[group] = appliedIndex;
+            _groupsWithNewAppliedIndex.Add(group);
         }
     }
 
@@ -109,12 +109,12 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
     }
 
     /// <summary>Queues a repair message, replacing any queued one of the same kind and group.</summary>
-    public void SetRepair(RepairNotice message)
+    public void SetRepairMessage(RepairNotice message)
     {
         lock (_lock)
         {
-            _repairs.RemoveAll(waiting => waiting.Group == message.Group && waiting.GetType() == message.GetType());
-            _repairs.Add(message);
+            _repairMessages.RemoveAll(waiting => waiting.Group == message.Group && waiting.GetType() == message.GetType());
+            _repairMessages.Add(message);
         }
     }
 
@@ -201,14 +201,14 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
     }
 
     /// <summary>Takes the queued repair messages.</summary>
-    public RepairNotice[] TakeRepairs()
+    public RepairNotice[] TakeRepairMessages()
     {
         lock (_lock)
         {
-            if (_repairs.Count == 0)
+            if (_repairMessages.Count == 0)
                 return [];
-            RepairNotice[] repairs = [.. _repairs];
-            _repairs.Clear();
+            RepairNotice[] repairs = [.. _repairMessages];
+            _repairMessages.Clear();
             return repairs;
         }
     }
@@ -217,22 +217,22 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
     /// Takes the messages, progress and membership notices. The messages are in open frames, which the caller must end and return. The lists are
     /// valid until the next call.
     /// </summary>
-    public IReadOnlyList<FrameBuffer> Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] announcements)
+    public IReadOnlyList<FrameBuffer> Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes, out MemberNotice[] announcements)
     {
         lock (_lock)
         {
             _takenFrames.Clear();
             (_queuedFrames, _takenFrames) = (_takenFrames, _queuedFrames);
             _queuedBytes = 0;
-            _progress.Clear();
+            _takenAppliedIndexes.Clear();
             // Check the count first, because enumerating a sorted set allocates.
-            if (_groupsWithNewProgress.Count > 0)
+            if (_groupsWithNewAppliedIndex.Count > 0)
             {
-                foreach (GroupId group in _groupsWithNewProgress)
-                    _progress.Add((group, _appliedIndexes[group]));
-                _groupsWithNewProgress.Clear();
+                foreach (GroupId group in _groupsWithNewAppliedIndex)
+                    _takenAppliedIndexes.Add((group, _appliedIndexes[group]));
+                _groupsWithNewAppliedIndex.Clear();
             }
-            progress = _progress;
+            appliedIndexes = _takenAppliedIndexes;
             announcements = [.. _configurationAnnouncements.Values];
             _configurationAnnouncements.Clear();
             return _takenFrames;
@@ -240,7 +240,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
     }
 
     /// <summary>Returns a portion that was sent or discarded.</summary>
-    public void Return(FrameBuffer frame)
+    public void ReturnToPool(FrameBuffer frame)
     {
         lock (_lock)
         {
@@ -252,10 +252,10 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
     }
 
     /// <summary>Queues all progress again for a new connection, because it may never have arrived.</summary>
-    public void ResendProgress()
+    public void ResendAppliedIndexes()
     {
         lock (_lock)
-            _groupsWithNewProgress.UnionWith(_appliedIndexes.Keys);
+            _groupsWithNewAppliedIndex.UnionWith(_appliedIndexes.Keys);
     }
 
     /// <summary>Drops the queued messages.</summary>
@@ -287,14 +287,14 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter budget)
         if (_isClosed)
             return;
         _reservedBytes -= bytes;
-        budget.Release(bytes);
+        memoryLimiter.Release(bytes);
     }
 
     private void BeginFrame()
     {
         if (!_bufferPool.TryPop(out FrameBuffer? frame))
             frame = new FrameBuffer();
-        frame.Begin();
+        frame.BeginFrame();
         _queuedFrames.Add(frame);
     }
 }

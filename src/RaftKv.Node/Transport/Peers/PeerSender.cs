@@ -31,15 +31,15 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private readonly Backoff _backoff;
     private readonly PeerConnector _connector;
     private readonly WorkerPool _threads;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly AutoResetSignal _retryNow = new();
-    private readonly AutoResetSignal _drainEnded = new();
+    private readonly CancellationTokenSource _stopCancellation = new();
+    private readonly AutoResetSignal _retrySignal = new();
+    private readonly AutoResetSignal _drainEndedSignal = new();
     private volatile string? _unreachableReason;
     private long _unreachableSince;
     private bool _isOutageLogged;
     private bool _wasConnected;
     private HandshakeRefusal? _refusal;
-    private readonly ConnectionDemandTracker _demand;
+    private readonly ConnectionDemandTracker _demandTracker;
 
     // Held while Flush sends. Guards the five fields below; the first is also read without the lock. While a thread drains the queue, no other thread
     // touches the last three fields.
@@ -67,17 +67,17 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         _commitCoalescer = new CommitMessageCoalescer(ThreadTimeProvider.Instance, FlushDelayedMessages);
         _backoff = Backoff.ForPeerReconnects(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
-        _demand = new ConnectionDemandTracker(options.IdleTimeout, options.Clock, () => threads.Add(Run));
+        _demandTracker = new ConnectionDemandTracker(options.IdleTimeout, options.Clock, () => threads.Add(Run));
     }
 
     public EndPoint Address { get; }
 
     /// <summary>The state of the peer's incoming connections. It is kept when the peer's address changes.</summary>
-    public InboundConnectionTracker Inbound { get; init; } = new();
+    public InboundConnectionTracker InboundConnections { get; init; } = new();
 
     /// <summary>The log formats that the peer reported on the current connection, or null while there is none.</summary>
     /// <remarks>Read without the lock, because a holder of the lock must check the queue again afterwards; see <see cref="Flush"/>.</remarks>
-    public LogFormatRange? Formats => _connection?.PeerFormats;
+    public LogFormatRange? PeerFormats => _connection?.PeerFormats;
 
     /// <summary>The peer's process number on the current connection, or 0 if there is no connection or the peer sent none.</summary>
     public long PeerProcessInstanceId => _connection?.PeerIdentity?.ProcessInstanceId ?? 0;
@@ -94,14 +94,14 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             connection.Close(mismatch);
     }
 
-    /// <summary>Called when <see cref="Formats"/> has changed, from the sender's thread.</summary>
-    public Action FormatsChanged { private get; init; } = static () => { };
+    /// <summary>Called when <see cref="PeerFormats"/> has changed, from the sender's thread.</summary>
+    public Action OnFormatsChanged { private get; init; } = static () => { };
 
     /// <summary>Called on the sender's thread when a new connection has replaced a broken one, if the peer has no keepalive.</summary>
-    public Action Reconnected { private get; init; } = static () => { };
+    public Action OnReconnected { private get; init; } = static () => { };
 
     /// <inheritdoc cref="ConnectionDemandTracker.Enable"/>
-    public void Start(bool isPermanent) => _demand.Enable(isPermanent);
+    public void Start(bool isPermanent) => _demandTracker.Enable(isPermanent);
 
     /// <summary>Queues a message. When the queue is full the message is dropped and the peer reported unreachable.</summary>
     public void Send(Message message)
@@ -110,33 +110,33 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             _receiver.PeerUnreachable(_peer);
         else if (!_commitCoalescer.ShouldDelay(message))
             _queue.MarkReadyToSend();
-        _demand.MarkNeeded();
+        _demandTracker.MarkNeeded();
     }
 
-    public void Announce(GroupId group, LogIndex applied) => _queue.SetApplied(group, applied);
+    public void AnnounceAppliedIndex(GroupId group, LogIndex applied) => _queue.SetAppliedIndex(group, applied);
 
     public void Send(MemberNotice message)
     {
         _queue.SetConfigurationAnnouncement(message);
-        _demand.MarkNeeded();
+        _demandTracker.MarkNeeded();
     }
 
     public void Send(RepairNotice message)
     {
-        _queue.SetRepair(message);
-        _demand.MarkNeeded();
+        _queue.SetRepairMessage(message);
+        _demandTracker.MarkNeeded();
     }
 
     public void Send(AttestationNotice message)
     {
         _queue.SetAttestation(message);
-        _demand.MarkNeeded();
+        _demandTracker.MarkNeeded();
     }
 
     public void Send(GroupId group, ReadOnlyMemory<byte> datagram)
     {
         _queue.AddDatagram(group, datagram);
-        _demand.MarkNeeded();
+        _demandTracker.MarkNeeded();
     }
 
     /// <summary>Sends what is queued without ever waiting for the socket.</summary>
@@ -162,45 +162,45 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     }
 
     /// <summary>Skips the backoff, because the peer's own connection has just opened or closed.</summary>
-    public void RetryNow() => _retryNow.Set();
+    public void RetryNow() => _retrySignal.Set();
 
     /// <summary>Ends <see cref="Run"/>, because the node is no longer a peer or the transport is stopping.</summary>
     public void Dispose()
     {
         _queue.Close();
         _commitCoalescer.Dispose();
-        _stopping.Cancel();
+        _stopCancellation.Cancel();
     }
 
     /// <summary>Keeps the peer connected until this is disposed of, or until an on-demand connection has become idle.</summary>
     public void Run()
     {
-        using CancellationTokenRegistration stopRegistration = _stopping.Token.UnsafeRegister(
-            static retry => ((AutoResetSignal)retry!).Set(), _retryNow);
-        while (!_stopping.IsCancellationRequested)
+        using CancellationTokenRegistration stopRegistration = _stopCancellation.Token.UnsafeRegister(
+            static retry => ((AutoResetSignal)retry!).Set(), _retrySignal);
+        while (!_stopCancellation.IsCancellationRequested)
         {
-            if (_demand.HasIdleTimedOut)
+            if (_demandTracker.HasIdleTimedOut)
             {
                 _unreachableReason = null;
-                _demand.OnThreadExited();
+                _demandTracker.OnThreadExited();
                 return;
             }
-            long begunAt = _options.Clock.GetTimestamp();
+            long attemptStartedAt = _options.Clock.GetTimestamp();
             string reason = ConnectAndSend();
-            if (_stopping.IsCancellationRequested || reason == NotNeededCloseReason)
+            if (_stopCancellation.IsCancellationRequested || reason == NotNeededCloseReason)
                 continue;
             _queue.Clear();
-            if (_refusal is { IsPortClosed: true } && Inbound.AllowsEarlyElection)
+            if (_refusal is { IsPortClosed: true } && InboundConnections.AllowsEarlyElection)
                 _receiver.PeerGone(_peer);
             RecordOutage(reason);
             _receiver.PeerUnreachable(_peer);
             // The time that the attempt took counts toward the backoff.
-            TimeSpan pause = _backoff.Next() - _options.Clock.GetElapsedTime(begunAt);
-            if (pause <= TimeSpan.Zero)
+            TimeSpan retryDelay = _backoff.NextDelay() - _options.Clock.GetElapsedTime(attemptStartedAt);
+            if (retryDelay <= TimeSpan.Zero)
                 continue;
             using ITimer timer = _options.Clock.CreateTimer(
-                static retry => ((AutoResetSignal)retry!).Set(), _retryNow, pause, Timeout.InfiniteTimeSpan);
-            _retryNow.Wait();
+                static retry => ((AutoResetSignal)retry!).Set(), _retrySignal, retryDelay, Timeout.InfiniteTimeSpan);
+            _retrySignal.Wait();
         }
     }
 
@@ -222,7 +222,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             if (connection.CloseReason is not null)
                 _connection = null;
         }
-        _drainEnded.Set();
+        _drainEndedSignal.Set();
         Flush();
     }
 
@@ -232,9 +232,9 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         if (reason != _unreachableReason)
             (_unreachableSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
         _unreachableReason = reason;
-        bool isExpected = _options.DiscoveryHandler is not null && _refusal?.Code == RefusalCode.NotAPeer
+        bool isOutageExpected = _options.DiscoveryHandler is not null && _refusal?.Code == RefusalCode.NotAPeer
             && _options.Clock.GetElapsedTime(_unreachableSince) < _options.HandshakeTimeout;
-        if (_isOutageLogged || isExpected)
+        if (_isOutageLogged || isOutageExpected)
             return;
         _isOutageLogged = true;
         _options.ConnectionLog.PeerLost(_peer, Address, reason);
@@ -245,12 +245,12 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     {
         try
         {
-            (PeerConnection? connection, _refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _stopping.Token);
+            (PeerConnection? connection, _refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _stopCancellation.Token);
             if (connection is null)
                 return _refusal!.Text;
-            using PeerConnection owned = connection;
+            using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
-                _stopping.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
+                _stopCancellation.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
             _options.ConnectionLog.PeerConnected(_peer, Address);
             _unreachableReason = null;
             _backoff.Reset();
@@ -271,7 +271,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             : null;
         connection.SetReceiveCallback(() =>
         {
-            if (_demand.HasIdleTimedOut)
+            if (_demandTracker.HasIdleTimedOut)
                 connection.Close(NotNeededCloseReason);
             else
                 keepalive?.Check();
@@ -279,10 +279,10 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         if (keepalive is null)
             connection.EnableTcpKeepalive(_options.SilenceTimeout);
         if (_wasConnected && keepalive is null)
-            Reconnected();
+            OnReconnected();
         _wasConnected = true;
         OnConnected(connection);
-        FormatsChanged();
+        OnFormatsChanged();
         Flush();
         string reason = WaitForClose(connection);
         lock (_sendLock)
@@ -290,8 +290,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         // Closing fails any send in progress. Wait for its thread to finish.
         connection.Close(reason);
         while (IsDraining())
-            _drainEnded.Wait();
-        FormatsChanged();
+            _drainEndedSignal.Wait();
+        OnFormatsChanged();
     }
 
     // Returns why the connection ended.
@@ -300,7 +300,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         try
         {
             while (connection.Receive())
-                connection.Received.Consume(connection.Received.Unread.Length);
+                connection.ReceiveBuffer.Consume(connection.ReceiveBuffer.UnreadBytes.Length);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
@@ -330,7 +330,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
 
     private void OnConnected(PeerConnection connection)
     {
-        _queue.ResendProgress();
+        _queue.ResendAppliedIndexes();
         lock (_sendLock)
         {
             // Drop the broken connection's pending buffers: they are in its format, and the first may have been partly sent.
@@ -345,15 +345,15 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private bool TrySendWithoutBlocking(PeerConnection connection)
     {
         TakeQueued();
-        while (_pendingFrames.TryPeek(out FrameBuffer? first))
+        while (_pendingFrames.TryPeek(out FrameBuffer? firstFrame))
         {
-            EndFrame(first, connection);
-            _sentBytes += connection.TrySend(first.Written.Span[_sentBytes..]);
-            if (_sentBytes < first.Length)
+            EndFrame(firstFrame, connection);
+            _sentBytes += connection.TrySend(firstFrame.WrittenMemory.Span[_sentBytes..]);
+            if (_sentBytes < firstFrame.Length)
                 return false;
-            OnSent(first);
+            OnSent(firstFrame);
         }
-        return !connection.HasUnsent;
+        return !connection.HasUnsentBytes;
     }
 
     private void Drain(PeerConnection connection)
@@ -362,11 +362,11 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         connection.Send([]);
         while (true)
         {
-            while (_pendingFrames.TryPeek(out FrameBuffer? first))
+            while (_pendingFrames.TryPeek(out FrameBuffer? firstFrame))
             {
-                EndFrame(first, connection);
-                connection.Send(first.Written.Span[_sentBytes..]);
-                OnSent(first);
+                EndFrame(firstFrame, connection);
+                connection.Send(firstFrame.WrittenMemory.Span[_sentBytes..]);
+                OnSent(firstFrame);
             }
             if (!_queue.NeedsFlush)
                 return;
@@ -378,15 +378,15 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private void TakeQueued()
     {
         IReadOnlyList<FrameBuffer> messageFrames =
-            _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] announcements);
+            _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes, out MemberNotice[] announcements);
         // The statement goes first, so that the peer can check this member's cluster before it accepts the messages.
         if (_queue.TakeIdentityUpdateRequest() && _controlFrames.Format.SupportsIdentityUpdates && _options.IdentityTracker is { } identityTracker)
             MemberIdentityInfo.AddFrame(_controlFrames, identityTracker.IdentityInfoFor(_peer));
-        if (progress.Count > 0)
-            AppliedIndexFrameCodec.Add(_controlFrames, progress);
+        if (appliedIndexes.Count > 0)
+            AppliedIndexFrameCodec.Add(_controlFrames, appliedIndexes);
         foreach (MemberNotice message in announcements)
             ConfigurationFrameCodec.Add(_controlFrames, message);
-        foreach (RepairNotice message in _queue.TakeRepairs())
+        foreach (RepairNotice message in _queue.TakeRepairMessages())
         {
             if (_controlFrames.Format.SupportsLogRepair)
                 LogRepairFrameCodec.Add(_controlFrames, message);
@@ -413,7 +413,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private void EndFrame(FrameBuffer frames, PeerConnection connection)
     {
         if (frames.HasOpenFrame)
-            frames.End(FrameKind.Messages, connection.Format, _options.CompressFromBytes);
+            frames.EndFrame(FrameKind.Messages, connection.Format, _options.CompressFromBytes);
     }
 
     private void OnSent(FrameBuffer frames)
@@ -424,11 +424,11 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
 
     private void RemoveFirstPending()
     {
-        FrameBuffer first = _pendingFrames.Dequeue();
+        FrameBuffer firstFrame = _pendingFrames.Dequeue();
         _sentBytes = 0;
-        if (first == _controlFrames)
+        if (firstFrame == _controlFrames)
             _controlFrames.Clear();
         else
-            _queue.Return(first);
+            _queue.ReturnToPool(firstFrame);
     }
 }

@@ -16,9 +16,9 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
         lock (_lock)
         {
             long now = time.GetTimestamp();
-            long start = Math.Max(_nextSendAllowedAt, now);
-            _nextSendAllowedAt = start + (long)((double)bytes / bytesPerSecond * time.TimestampFrequency);
-            return time.GetElapsedTime(now, start);
+            long sendTimestamp = Math.Max(_nextSendAllowedAt, now);
+            _nextSendAllowedAt = sendTimestamp + (long)((double)bytes / bytesPerSecond * time.TimestampFrequency);
+            return time.GetElapsedTime(now, sendTimestamp);
         }
     }
 }

@@ -13,7 +13,7 @@ internal sealed class SnapshotFetchManager(
     private readonly StallTimeoutTracker _timeouts = new(options.SnapshotStallTimeout);
     private bool _disposed;
 
-    public void Start(GroupId group, SnapshotOrder order, ISnapshotSink sink)
+    public void Start(GroupId group, SnapshotOrder fetchRequest, ISnapshotSink sink)
     {
         lock (_lock)
         {
@@ -22,7 +22,7 @@ internal sealed class SnapshotFetchManager(
             {
                 CancellationTokenSource cancellation = new();
                 _cancellations.Add(group, cancellation);
-                SnapshotFetcher fetcher = new(options, connector, group, order, sink, addressOf, _timeouts);
+                SnapshotFetcher fetcher = new(options, connector, group, fetchRequest, sink, addressOf, _timeouts);
                 threads.Add(() => Run(group, fetcher, cancellation));
                 return;
             }
@@ -56,7 +56,7 @@ internal sealed class SnapshotFetchManager(
         fetcher.Run(cancellation.Token);
         lock (_lock)
         {
-            if (_cancellations.TryGetValue(group, out CancellationTokenSource? current) && current == cancellation)
+            if (_cancellations.TryGetValue(group, out CancellationTokenSource? currentCancellation) && currentCancellation == cancellation)
                 _cancellations.Remove(group);
         }
     }

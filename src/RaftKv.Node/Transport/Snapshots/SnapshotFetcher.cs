@@ -21,7 +21,7 @@ internal sealed class SnapshotFetcher(
     private readonly TimeSpan _stallTimeout = timeouts.GetTimeout(group);
 
     // The part of the snapshot that the sink already has, and its checksum.
-    private SnapshotHolding _received;
+    private SnapshotHolding _receivedPrefix;
     private uint _checksum;
     private long _lastProgressAt;
 
@@ -53,7 +53,7 @@ internal sealed class SnapshotFetcher(
     // Reconnects until the snapshot is complete or the timeout expires. Returns null on success, and otherwise the reason.
     private string? Fetch(CancellationToken stopping)
     {
-        long begunAt = _lastContactAt = _lastProgressAt = options.Clock.GetTimestamp();
+        long startedAt = _lastContactAt = _lastProgressAt = options.Clock.GetTimestamp();
         while (true)
         {
             (bool isFinal, string? reason, bool isUnreachable) = FetchOnce(stopping);
@@ -66,10 +66,11 @@ internal sealed class SnapshotFetcher(
                 return $"nothing was received for {_stallTimeout}: {reason}";
             }
             // A fetch from another member would start from zero, so wait for this member for as long as the transfer has already taken.
-            TimeSpan sinceContact = options.Clock.GetElapsedTime(_lastContactAt);
-            if (isUnreachable && sinceContact >= options.SilenceTimeout && sinceContact >= options.Clock.GetElapsedTime(begunAt, _lastProgressAt))
+            TimeSpan timeSinceContact = options.Clock.GetElapsedTime(_lastContactAt);
+            if (isUnreachable && timeSinceContact >= options.SilenceTimeout
+                && timeSinceContact >= options.Clock.GetElapsedTime(startedAt, _lastProgressAt))
                 return $"member {request.From} cannot be reached: {reason}";
-            InterruptibleDelay.Wait(_backoff.Next(), options.Clock, stopping);
+            InterruptibleDelay.Wait(_backoff.NextDelay(), options.Clock, stopping);
         }
     }
 
@@ -82,7 +83,7 @@ internal sealed class SnapshotFetcher(
             (PeerConnection? connection, string reason) = connector.Connect(request.From, address, ConnectionPurpose.Snapshot, stopping);
             if (connection is null)
                 return new AttemptResult(IsFinal: false, reason, IsUnreachable: true);
-            using PeerConnection owned = connection;
+            using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("the fetch was cancelled"), connection);
             _lastContactAt = options.Clock.GetTimestamp();
@@ -125,17 +126,17 @@ internal sealed class SnapshotFetcher(
         using ConnectionDeadline deadline = new(options.Clock, connection, _stallTimeout, "it sends nothing");
         deadline.Start();
         FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.SnapshotRequest, new SnapshotRequest(group, request.AtLeast, _received, _checksum).Encode());
-        connection.Send(frames.Written.Span);
+        frames.Add(FrameKind.SnapshotRequest, new SnapshotRequest(group, request.AtLeast, _receivedPrefix, _checksum).Encode());
+        connection.Send(frames.WrittenMemory.Span);
         _hasReceivedHeader = false;
         do
         {
             // Time spent in the sink does not count against the sender.
             deadline.Stop();
-            ReadOnlySequence<byte> unreadBytes = connection.Received.Unread;
+            ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
             long length = unreadBytes.Length;
             AttemptResult? outcome = HandleFrames(ref unreadBytes, connection.Format);
-            connection.Received.Consume(length - unreadBytes.Length);
+            connection.ReceiveBuffer.Consume(length - unreadBytes.Length);
             if (outcome is { } result)
             {
                 if (result == AttemptResult.Success)
@@ -179,7 +180,7 @@ internal sealed class SnapshotFetcher(
                 && IsAcceptable(header):
                 HandleHeader(header);
                 return null;
-            case FrameKind.SnapshotChunk when _hasReceivedHeader && SnapshotChunkCodec.DecodeAtOffset(body, _received.Bytes) is { } chunk:
+            case FrameKind.SnapshotChunk when _hasReceivedHeader && SnapshotChunkCodec.DecodeAtOffset(body, _receivedPrefix.Bytes) is { } chunk:
                 Write(chunk);
                 return null;
             case FrameKind.SnapshotEnd when _hasReceivedHeader && SnapshotTransferTrailer.Decode(body.ToArray()) is { } trailer:
@@ -193,7 +194,7 @@ internal sealed class SnapshotFetcher(
 
     private AttemptResult HandleTrailer(SnapshotTransferTrailer trailer)
     {
-        if (trailer.Length != _received.Bytes || trailer.Checksum != _checksum)
+        if (trailer.Length != _receivedPrefix.Bytes || trailer.Checksum != _checksum)
             return new AttemptResult(IsFinal: true, $"the checksum of the state from member {request.From} does not match");
         sink.Complete();
         timeouts.OnCompleted(group);
@@ -203,11 +204,11 @@ internal sealed class SnapshotFetcher(
     // Lets the sender close the snapshot now instead of after a timeout.
     private static void SendDone(PeerConnection connection)
     {
-        FrameBuffer done = new(connection.Format);
-        done.Add(FrameKind.SnapshotDone, []);
+        FrameBuffer doneFrame = new(connection.Format);
+        doneFrame.Add(FrameKind.SnapshotDone, []);
         try
         {
-            connection.Send(done.Written.Span);
+            connection.Send(doneFrame.WrittenMemory.Span);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
@@ -216,7 +217,7 @@ internal sealed class SnapshotFetcher(
     }
 
     private bool IsAcceptable(SnapshotTransferHeader header) => header.Description.Position.Index >= request.AtLeast.Index
-        && (header.Offset == 0 || (header.Offset == _received.Bytes && header.Description.Id == _received.Id));
+        && (header.Offset == 0 || (header.Offset == _receivedPrefix.Bytes && header.Description.Id == _receivedPrefix.Id));
 
     private void HandleHeader(SnapshotTransferHeader header)
     {
@@ -224,16 +225,16 @@ internal sealed class SnapshotFetcher(
         _hasReceivedHeader = true;
         if (header.Offset == 0)
             _checksum = 0;
-        _received = new SnapshotHolding(header.Description.Id, header.Offset);
+        _receivedPrefix = new SnapshotHolding(header.Description.Id, header.Offset);
     }
 
     private void Write(in ReadOnlySequence<byte> chunk)
     {
         foreach (ReadOnlyMemory<byte> part in chunk)
         {
-            sink.Write(_received.Bytes, part.Span);
+            sink.Write(_receivedPrefix.Bytes, part.Span);
             _checksum = Crc32C.Compute(_checksum, part.Span);
-            _received = _received with { Bytes = _received.Bytes + part.Length };
+            _receivedPrefix = _receivedPrefix with { Bytes = _receivedPrefix.Bytes + part.Length };
         }
         _lastProgressAt = options.Clock.GetTimestamp();
         _backoff.Reset();
@@ -241,19 +242,19 @@ internal sealed class SnapshotFetcher(
 
     private void LoadPartialSnapshot()
     {
-        if (sink.Held is not { } received)
+        if (sink.Held is not { } receivedPrefix)
             return;
         // Round down to whole chunks, because the sender has checksums only at chunk boundaries.
-        received = received with { Bytes = received.Bytes / SnapshotChunkCodec.BytesMax * SnapshotChunkCodec.BytesMax };
+        receivedPrefix = receivedPrefix with { Bytes = receivedPrefix.Bytes / SnapshotChunkCodec.BytesMax * SnapshotChunkCodec.BytesMax };
         byte[] bytes = new byte[SnapshotChunkCodec.BytesMax];
-        for (long offset = 0; offset < received.Bytes;)
+        for (long offset = 0; offset < receivedPrefix.Bytes;)
         {
-            Span<byte> part = bytes.AsSpan(0, (int)Math.Min(bytes.Length, received.Bytes - offset));
+            Span<byte> part = bytes.AsSpan(0, (int)Math.Min(bytes.Length, receivedPrefix.Bytes - offset));
             sink.ReadBack(offset, part);
             _checksum = Crc32C.Compute(_checksum, part);
             offset += part.Length;
         }
-        _received = received;
+        _receivedPrefix = receivedPrefix;
     }
 
     // How one connection ended: whether the fetch is over, and the reason, which is null on success.

@@ -92,7 +92,7 @@ internal sealed class SnapshotServer : IDisposable
         deadline.Start();
         FrameBuffer frames = new(connection.Format);
         frames.Add(FrameKind.SnapshotHeader, new SnapshotTransferHeader(session.Description, offset).Encode());
-        connection.Send(frames.Written.Span);
+        connection.Send(frames.WrittenMemory.Span);
         byte[] frame = new byte[SnapshotChunkCodec.PrefixBytes + SnapshotChunkCodec.BytesMax];
         while (true)
         {
@@ -101,21 +101,21 @@ internal sealed class SnapshotServer : IDisposable
             int count = Read(session, connection, offset, frame.AsSpan(SnapshotChunkCodec.PrefixBytes));
             if (count == 0)
                 break;
-            if (_rateLimiter.Reserve(count) is var wait && wait > TimeSpan.Zero)
-                InterruptibleDelay.Wait(wait, _options.Clock, stopping);
-            Span<byte> filled = frame.AsSpan(0, SnapshotChunkCodec.PrefixBytes + count);
-            SnapshotChunkCodec.WritePrefix(filled, offset, connection.Format);
-            for (int at = 0; at < filled.Length; at += BytesPerDeadline)
+            if (_rateLimiter.Reserve(count) is var throttleDelay && throttleDelay > TimeSpan.Zero)
+                InterruptibleDelay.Wait(throttleDelay, _options.Clock, stopping);
+            Span<byte> chunkFrame = frame.AsSpan(0, SnapshotChunkCodec.PrefixBytes + count);
+            SnapshotChunkCodec.WritePrefix(chunkFrame, offset, connection.Format);
+            for (int frameOffset = 0; frameOffset < chunkFrame.Length; frameOffset += BytesPerDeadline)
             {
                 deadline.Start();
-                connection.Send(filled[at..Math.Min(filled.Length, at + BytesPerDeadline)]);
+                connection.Send(chunkFrame[frameOffset..Math.Min(chunkFrame.Length, frameOffset + BytesPerDeadline)]);
             }
             offset += count;
         }
         deadline.Start();
         frames.Clear();
         frames.Add(FrameKind.SnapshotEnd, session.Trailer!.Value.Encode());
-        connection.Send(frames.Written.Span);
+        connection.Send(frames.WrittenMemory.Span);
     }
 
     // Checks the local state for damage. Pages are sent unchecked, and the receiver closes the connection without a response if one is damaged.

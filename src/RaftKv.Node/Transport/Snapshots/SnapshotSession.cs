@@ -23,17 +23,17 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
     public void TakeOver(object owner) => _owner = owner;
 
     /// <summary>Returns the offset to resume from: the end of the receiver's bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
-    public long GetResumeOffset(SnapshotHolding received, uint checksum)
+    public long GetResumeOffset(SnapshotHolding receivedPrefix, uint checksum)
     {
-        if (received.Id != Description.Id || received.Bytes == 0)
+        if (receivedPrefix.Id != Description.Id || receivedPrefix.Bytes == 0)
             return 0;
         lock (_lock)
         {
-            if (Trailer is { } trailer && trailer.Length == received.Bytes)
-                return trailer.Checksum == checksum ? received.Bytes : 0;
-            long chunks = received.Bytes / SnapshotChunkCodec.BytesMax;
-            bool isKnown = received.Bytes % SnapshotChunkCodec.BytesMax == 0 && chunks <= _checksums.Count;
-            return isKnown && _checksums[(int)chunks - 1] == checksum ? received.Bytes : 0;
+            if (Trailer is { } trailer && trailer.Length == receivedPrefix.Bytes)
+                return trailer.Checksum == checksum ? receivedPrefix.Bytes : 0;
+            long receivedChunkCount = receivedPrefix.Bytes / SnapshotChunkCodec.BytesMax;
+            bool isChecksumKnown = receivedPrefix.Bytes % SnapshotChunkCodec.BytesMax == 0 && receivedChunkCount <= _checksums.Count;
+            return isChecksumKnown && _checksums[(int)receivedChunkCount - 1] == checksum ? receivedPrefix.Bytes : 0;
         }
     }
 

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Transport;
 internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTransportOptions options) : IDisposable
 {
     private readonly object _gate = new();
-    private readonly SortedList<(NodeId Peer, GroupId Group), SnapshotSessionEntry> _slots = [];
+    private readonly SortedList<(NodeId Peer, GroupId Group), SnapshotSessionEntry> _entries = [];
 
     /// <summary>
     /// Returns the snapshot that a member has begun to fetch or that is being opened for it, or else opens the newest. Returns null if there is none.
@@ -17,29 +17,31 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     public SnapshotSession? Open(NodeId peer, SnapshotRequest request, object owner)
     {
         (NodeId, GroupId) key = (peer, request.Group);
-        SnapshotSessionEntry slot = new(options.Clock.GetTimestamp()) { Owner = owner };
-        SnapshotSessionEntry? previous;
+        SnapshotSessionEntry entry = new(options.Clock.GetTimestamp()) { Owner = owner };
+        SnapshotSessionEntry? previousEntry;
         lock (_gate)
         {
-            if (_slots.TryGetValue(key, out previous) && TakeOver(previous, request, owner) is { } existing)
-                return existing;
-            if (previous is null)
-                EnsureCapacity(slot);
-            _slots[key] = slot;
+            if (_entries.TryGetValue(key, out previousEntry) && TakeOver(previousEntry, request, owner) is { } existingSession)
+                return existingSession;
+            if (previousEntry is null)
+                EnsureCapacity(entry);
+            _entries[key] = entry;
         }
         try
         {
-            previous?.Dispose();
-            return source.Open(request.Group, request.MinimumPosition) is { } reader ? AttachSession(slot, new SnapshotSession(reader), owner) : null;
+            previousEntry?.Dispose();
+            return source.Open(request.Group, request.MinimumPosition) is { } reader
+                ? AttachSession(entry, new SnapshotSession(reader), owner)
+                : null;
         }
         finally
         {
             lock (_gate)
             {
                 // After a failure, a connection that waits for this slot replaces it.
-                if (slot.Session is null && slot.Owner == owner)
-                    _slots.Remove(key);
-                slot.IsOpening = false;
+                if (entry.Session is null && entry.Owner == owner)
+                    _entries.Remove(key);
+                entry.IsOpening = false;
                 Monitor.PulseAll(_gate);
             }
         }
@@ -50,11 +52,12 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     {
         lock (_gate)
         {
-            if (!_slots.TryGetValue((peer, group), out SnapshotSessionEntry? slot) || slot.Owner != owner)
+            if (!_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) || entry.Owner != owner)
                 return;
-            slot.Owner = null;
-            slot.ExpiryTimer?.Dispose();
-            slot.ExpiryTimer = options.Clock.CreateTimer(_ => Expire((peer, group), slot), null, options.SnapshotKeepTime, Timeout.InfiniteTimeSpan);
+            entry.Owner = null;
+            entry.ExpiryTimer?.Dispose();
+            entry.ExpiryTimer = options.Clock.CreateTimer(
+                _ => Expire((peer, group), entry), null, options.SnapshotKeepTime, Timeout.InfiniteTimeSpan);
         }
     }
 
@@ -63,8 +66,8 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     {
         lock (_gate)
         {
-            if (_slots.TryGetValue((peer, group), out SnapshotSessionEntry? slot) && slot.Owner == owner)
-                Remove((peer, group), slot);
+            if (_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) && entry.Owner == owner)
+                Remove((peer, group), entry);
         }
     }
 
@@ -72,90 +75,90 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     {
         lock (_gate)
         {
-            foreach (SnapshotSessionEntry slot in _slots.Values)
-                slot.Dispose();
-            _slots.Clear();
+            foreach (SnapshotSessionEntry entry in _entries.Values)
+                entry.Dispose();
+            _entries.Clear();
         }
     }
 
-    private static void RequireOwner(SnapshotSessionEntry slot, object owner)
+    private static void RequireOwner(SnapshotSessionEntry entry, object owner)
     {
-        if (slot.Owner != owner)
+        if (entry.Owner != owner)
             throw new SnapshotRefusedException("another connection replaced this one");
     }
 
     // Returns the slot's snapshot if it suits the request. Only the latest connection waits for an opening, so a hung one collects no threads.
-    private SnapshotSession? TakeOver(SnapshotSessionEntry slot, SnapshotRequest request, object owner)
+    private SnapshotSession? TakeOver(SnapshotSessionEntry entry, SnapshotRequest request, object owner)
     {
-        bool isNew = slot.IsOpening;
-        slot.ExpiryTimer?.Dispose();
-        slot.Owner = owner;
+        bool wasOpening = entry.IsOpening;
+        entry.ExpiryTimer?.Dispose();
+        entry.Owner = owner;
         Monitor.PulseAll(_gate);
-        while (slot.IsOpening && slot.Owner == owner)
+        while (entry.IsOpening && entry.Owner == owner)
             Monitor.Wait(_gate);
-        RequireOwner(slot, owner);
-        slot.Session?.TakeOver(owner);
-        return slot.Session is { Description: var existing } session && existing.Position >= request.MinimumPosition
-            && (isNew || (request.ReceivedPrefix.Bytes > 0 && existing.Id == request.ReceivedPrefix.Id)) ? session : null;
+        RequireOwner(entry, owner);
+        entry.Session?.TakeOver(owner);
+        return entry.Session is { Description: var existingSnapshot } session && existingSnapshot.Position >= request.MinimumPosition
+            && (wasOpening || (request.ReceivedPrefix.Bytes > 0 && existingSnapshot.Id == request.ReceivedPrefix.Id)) ? session : null;
     }
 
-    private SnapshotSession AttachSession(SnapshotSessionEntry slot, SnapshotSession session, object owner)
+    private SnapshotSession AttachSession(SnapshotSessionEntry entry, SnapshotSession session, object owner)
     {
         lock (_gate)
         {
             try
             {
-                EnsureCapacity(slot);
+                EnsureCapacity(entry);
             }
             catch
             {
                 session.Dispose();
                 throw;
             }
-            slot.Session = session;
-            RequireOwner(slot, owner);
+            entry.Session = session;
+            RequireOwner(entry, owner);
             session.TakeOver(owner);
             return session;
         }
     }
 
-    private void Expire((NodeId Peer, GroupId Group) key, SnapshotSessionEntry slot)
+    private void Expire((NodeId Peer, GroupId Group) key, SnapshotSessionEntry entry)
     {
         lock (_gate)
         {
-            if (slot.Owner is null && _slots.TryGetValue(key, out SnapshotSessionEntry? current) && current == slot)
-                Remove(key, slot);
+            if (entry.Owner is null && _entries.TryGetValue(key, out SnapshotSessionEntry? currentEntry) && currentEntry == entry)
+                Remove(key, entry);
         }
     }
 
     // At the limit, evicts a snapshot that is only waiting for its member to reconnect. A snapshot that is slow to open does not count until it is
     // open, because a few of them would otherwise stop the transfers of all groups.
-    private void EnsureCapacity(SnapshotSessionEntry newSlot)
+    private void EnsureCapacity(SnapshotSessionEntry newEntry)
     {
-        bool CountsTowardLimit(SnapshotSessionEntry slot) =>
-            slot != newSlot && (slot.Session is not null || options.Clock.GetElapsedTime(slot.BegunAt) < options.SilenceTimeout);
-        if (_slots.Values.Count(CountsTowardLimit) < options.SnapshotStreamsMax)
+        bool CountsTowardLimit(SnapshotSessionEntry entry) =>
+            entry != newEntry && (entry.Session is not null || options.Clock.GetElapsedTime(entry.CreatedAt) < options.SilenceTimeout);
+        if (_entries.Values.Count(CountsTowardLimit) < options.SnapshotStreamsMax)
             return;
-        foreach (((NodeId, GroupId) key, SnapshotSessionEntry slot) in _slots)
+        foreach (((NodeId, GroupId) key, SnapshotSessionEntry entry) in _entries)
         {
-            if (slot.Owner is null)
+            if (entry.Owner is null)
             {
-                Remove(key, slot);
+                Remove(key, entry);
                 return;
             }
         }
         throw new SnapshotRefusedException($"{options.SnapshotStreamsMax} snapshots are already being sent");
     }
 
-    private void Remove((NodeId Peer, GroupId Group) key, SnapshotSessionEntry slot)
+    private void Remove((NodeId Peer, GroupId Group) key, SnapshotSessionEntry entry)
     {
-        _slots.Remove(key);
-        slot.Dispose();
+        _entries.Remove(key);
+        entry.Dispose();
     }
 
-    private sealed class SnapshotSessionEntry(long begunAt) : IDisposable
+    private sealed class SnapshotSessionEntry(long createdAt) : IDisposable
     {
-        public long BegunAt => begunAt;
+        public long CreatedAt => createdAt;
 
         public bool IsOpening { get; set; } = true;
 

@@ -17,14 +17,14 @@ internal sealed record SnapshotTransferHeader(SnapshotDescription Description, l
 
     public byte[] Encode()
     {
-        byte[] configuration = ConfigurationCodec.Encode(Description.Configuration);
-        byte[] body = new byte[FixedBytes + configuration.Length];
+        byte[] encodedConfiguration = ConfigurationCodec.Encode(Description.Configuration);
+        byte[] body = new byte[FixedBytes + encodedConfiguration.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, Description.Id);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), Description.Position.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(16), Description.Position.Index.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(24), Description.Length ?? -1);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), Offset);
-        configuration.CopyTo(body.AsSpan(FixedBytes));
+        encodedConfiguration.CopyTo(body.AsSpan(FixedBytes));
         return body;
     }
 

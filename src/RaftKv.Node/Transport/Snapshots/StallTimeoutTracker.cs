@@ -13,15 +13,15 @@ internal sealed class StallTimeoutTracker(TimeSpan initialTimeout)
     // Timers accept no more than 49 days.
     private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
 
-    private readonly ConcurrentDictionary<GroupId, long> _stalls = new();
+    private readonly ConcurrentDictionary<GroupId, long> _stallCountByGroup = new();
 
-    public TimeSpan GetTimeout(GroupId group) => Backoff.Delay(initialTimeout, TimeoutMax, 1 + _stalls.GetValueOrDefault(group));
+    public TimeSpan GetTimeout(GroupId group) => Backoff.Delay(initialTimeout, TimeoutMax, 1 + _stallCountByGroup.GetValueOrDefault(group));
 
     public void OnStalled(GroupId group)
     {
         if (initialTimeout != Timeout.InfiniteTimeSpan)
-            _stalls.AddOrUpdate(group, 1, static (_, stalls) => stalls + 1);
+            _stallCountByGroup.AddOrUpdate(group, 1, static (_, stalls) => stalls + 1);
     }
 
-    public void OnCompleted(GroupId group) => _stalls.TryRemove(group, out _);
+    public void OnCompleted(GroupId group) => _stallCountByGroup.TryRemove(group, out _);
 }

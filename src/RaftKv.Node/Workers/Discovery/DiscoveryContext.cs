@@ -6,10 +6,10 @@ namespace RaftKv.Node.Workers;
 /// <summary>The parts of a running node that discovery uses.</summary>
 /// <param name="Group">The node's only group.</param>
 /// <param name="Transport">The node's transport.</param>
-/// <param name="Incarnation">Returns the node's incarnation.</param>
+/// <param name="GetIncarnation">Returns the node's incarnation.</param>
 /// <param name="HasCommittedIdentity">Returns whether the group's identity is known to be committed.</param>
-/// <param name="Post">Posts an input to the driver.</param>
-/// <param name="Stopping">Cancelled when the node begins to stop.</param>
+/// <param name="PostInput">Posts an input to the driver.</param>
+/// <param name="StoppingToken">Cancelled when the node begins to stop.</param>
 internal sealed record DiscoveryContext(
-    IHostedGroup Group, TcpTransport Transport, Func<long> Incarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> Post,
-    CancellationToken Stopping);
+    IHostedGroup Group, TcpTransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
+    CancellationToken StoppingToken);

@@ -18,7 +18,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     private readonly RaftNodeOptions _options;
     private readonly IStorageDirectory _directory;
     private readonly HostServices _host;
-    private readonly ClusterConflictReporter _conflicts;
+    private readonly ClusterConflictReporter _conflictReporter;
     private readonly PeerResolver _resolver;
     private readonly PeerReport? _storedBootstrapProposal;
 
@@ -32,16 +32,16 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     /// <exception cref="Storage.StorageCorruptException">The node's binding file is damaged.</exception>
     public DiscoveryWorker(
-        RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host, ClusterConflictReporter conflicts)
+        RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host, ClusterConflictReporter conflictReporter)
     {
-        (_options, _directory, _host, _conflicts) = (options, directory, host, conflicts);
+        (_options, _directory, _host, _conflictReporter) = (options, directory, host, conflictReporter);
         IPEndPoint? listenEndPoint = (IPEndPoint?)listener?.LocalEndPoint;
         bool isDualStack = listener is { AddressFamily: AddressFamily.InterNetworkV6, DualMode: true }
             && listenEndPoint!.Address.Equals(IPAddress.IPv6Any);
         EndPoint? localAddress = options.Address
             ?? (listenEndPoint is null || StaticPeerSource.IsWildcard(listenEndPoint.Address) ? null : listenEndPoint);
         Address = localAddress is null ? "" : MemberEndPoint.Format(localAddress);
-        _resolver = new PeerResolver(options.PeerSource ?? options.PeerList!, isDualStack ? null : listenEndPoint?.AddressFamily, host.Time);
+        _resolver = new PeerResolver(options.PeerSource ?? options.PeerList!, isDualStack ? null : listenEndPoint?.AddressFamily, host.Clock);
         _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContactTable.CountMax) { IdleThreadsMax = 0 };
         _storedBootstrapProposal = BootstrapProposalFile.Read(directory);
     }
@@ -58,7 +58,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     bool IPeerFinderHost.HasCommittedIdentity => _context!.HasCommittedIdentity();
 
-    long IPeerFinderHost.Incarnation => _context!.Incarnation();
+    long IPeerFinderHost.Incarnation => _context!.GetIncarnation();
 
     private IHostedGroup Group => _context!.Group;
 
@@ -72,12 +72,12 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             MayBootstrap = _options.MayFound,
             ListedPeerCount = _options.PeerSource is null ? _options.PeerList!.Entries.Count : 0,
             Zone = _options.Zone,
-            Ordinal = PodOrdinalParser.Parse(Environment.MachineName),
-            Formats = _options.Formats,
+            PodOrdinal = PodOrdinalParser.Parse(Environment.MachineName),
+            SupportedFormats = _options.Formats,
             ActivatesFormats = _options.ActivatesFormats,
             Address = Address,
             IsAddressConfigured = _options.Address is not null,
-            StoredBinding = _storedBootstrapProposal,
+            StoredProposalBinding = _storedBootstrapProposal,
         };
         _context = context;
         _finder = new PeerFinder(options, this, new SplittableRandom((ulong)ThreadScheduler.Instance.NextRandom()));
@@ -123,13 +123,13 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     void IPeerFinderHost.StartLookup() => _threads.Add(() =>
     {
-        (IReadOnlyList<string> addresses, string failure) = _resolver.Find(_context!.Stopping);
+        (IReadOnlyList<string> addresses, string failure) = _resolver.Find(_context!.StoppingToken);
         WithFinder(finder => finder.OnLookupCompleted(addresses, failure));
     });
 
     void IPeerFinderHost.SendProbe(string address, PeerReport request) => _threads.Add(() =>
     {
-        (PeerReport? response, string text) = _context!.Transport.Probes.Probe(EndPointOf(address), request, _context.Stopping);
+        (PeerReport? response, string text) = _context!.Transport.ProbeProtocol.Probe(EndPointOf(address), request, _context.StoppingToken);
         WithFinder(finder =>
         {
             if (response is null)
@@ -139,9 +139,9 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
         });
     });
 
-    void IPeerFinderHost.PersistBinding(PeerReport report) => BootstrapProposalFile.Write(_directory, report);
+    void IPeerFinderHost.PersistProposalBinding(PeerReport report) => BootstrapProposalFile.Write(_directory, report);
 
-    void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Add(() => _context!.Post(new BootstrapInput(proposal)));
+    void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Add(() => _context!.PostInput(new BootstrapInput(proposal)));
 
     void IPeerFinderHost.SubmitChange(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
     {
@@ -156,19 +156,21 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     void IPeerFinderHost.Log(DiscoveryLogKind kind, string message)
     {
-        if (kind == DiscoveryLogKind.Decided)
+        if (kind == DiscoveryLogKind.Decision)
             DiscoveryLog.Decided(_host.Logger, _options.NodeId, message);
         else
             DiscoveryLog.Waits(_host.Logger, _options.NodeId, message);
     }
 
-    void IPeerFinderHost.ReportClusterMismatch(PeerReport first, PeerReport other) => _conflicts.ReportClusterMismatch(first, other);
+    void IPeerFinderHost.ReportClusterMismatch(PeerReport first, PeerReport other) => _conflictReporter.ReportClusterMismatch(first, other);
 
-    void IPeerFinderHost.ReportDuplicate(PeerReport other) =>
-        _conflicts.ReportDuplicate($"the other one is at {other.Address}", wasFoundByProbe: true);
+    void IPeerFinderHost.ReportDuplicateNodeId(PeerReport other) =>
+        _conflictReporter.ReportDuplicate($"the other one is at {other.Address}", wasFoundByProbe: true);
 
     private static EndPoint EndPointOf(string address) =>
-        MemberEndPoint.TryParse(address, out EndPoint? parsed) ? parsed : throw new FormatException($"'{address}' is not a valid member address.");
+        MemberEndPoint.TryParse(address, out EndPoint? endPoint)
+            ? endPoint
+            : throw new FormatException($"'{address}' is not a valid member address.");
 
     // An exception means that the binding could not be written, or a bug. It stops the node but not the process.
     private void WithFinder(Action<PeerFinder> action)
@@ -183,7 +185,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             catch (Exception e)
             {
                 _finder = null;
-                _host.WorkThreads.Add(() => _context!.Post(new FaultInput(StopReasons.From(e))));
+                _host.WorkThreads.Add(() => _context!.PostInput(new FaultInput(StopReasons.From(e))));
             }
         }
     }

@@ -20,12 +20,12 @@ internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, Ti
     public (IReadOnlyList<string> Addresses, string Failure) Find(CancellationToken stopping)
     {
         using CancellationTokenSource timeout = new(LookupTimeout, time);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
         List<string> addresses = [];
         string failure = "";
         try
         {
-            foreach (EndPoint entry in QuerySource(linked.Token))
+            foreach (EndPoint entry in QuerySource(linkedCancellation.Token))
             {
                 try
                 {
@@ -49,9 +49,9 @@ internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, Ti
 
     private IReadOnlyList<EndPoint> QuerySource(CancellationToken token)
     {
-        Task<IReadOnlyList<EndPoint>> query = _pendingQuery is { IsCompleted: false } ? _pendingQuery : _pendingQuery = source.FindAsync(token);
-        query.Wait(token);
-        return query.Result;
+        Task<IReadOnlyList<EndPoint>> queryTask = _pendingQuery is { IsCompleted: false } ? _pendingQuery : _pendingQuery = source.FindAsync(token);
+        queryTask.Wait(token);
+        return queryTask.Result;
     }
 
     // Prefers one address family. A name with both IPv4 and IPv6 addresses would list each replica twice, and a replica may listen on only one.
@@ -59,8 +59,8 @@ internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, Ti
     {
         if (entry is not DnsEndPoint name)
             return [(IPEndPoint)entry];
-        IPAddress[] all = Dns.GetHostAddresses(name.Host);
-        IPAddress[] preferred = [.. all.Where(address => address.AddressFamily == (family ?? AddressFamily.InterNetwork))];
-        return (preferred.Length > 0 ? preferred : all).Select(address => new IPEndPoint(address, name.Port));
+        IPAddress[] resolvedAddresses = Dns.GetHostAddresses(name.Host);
+        IPAddress[] preferredAddresses = [.. resolvedAddresses.Where(address => address.AddressFamily == (family ?? AddressFamily.InterNetwork))];
+        return (preferredAddresses.Length > 0 ? preferredAddresses : resolvedAddresses).Select(address => new IPEndPoint(address, name.Port));
     }
 }

@@ -9,20 +9,20 @@ namespace RaftKv.Node.Workers;
 internal sealed class CatchUpReadTracker(CatchUpThrottle throttle)
 {
     private readonly Lock _lock = new();
-    private readonly HashSet<LogIndex> _inFlight = [];
+    private readonly HashSet<LogIndex> _inFlightStartIndexes = [];
 
     /// <summary>Returns false if a read from the same index is already in flight.</summary>
-    public bool TryBegin(LogIndex first)
+    public bool TryBegin(LogIndex startIndex)
     {
         lock (_lock)
-            return _inFlight.Add(first);
+            return _inFlightStartIndexes.Add(startIndex);
     }
 
     /// <summary>Completes when the throttle allows the entries to be sent.</summary>
-    public async ValueTask EndAsync(LogIndex first, long bytes)
+    public async ValueTask EndAsync(LogIndex startIndex, long bytes)
     {
         await throttle.ThrottleAsync(bytes).ConfigureAwait(true);
         lock (_lock)
-            _inFlight.Remove(first);
+            _inFlightStartIndexes.Remove(startIndex);
     }
 }

@@ -11,12 +11,12 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
     /// <summary>The allowed read rate, as a multiple of the live write rate.</summary>
     public const int WriteRateMultiplier = 8;
 
-    private static readonly TimeSpan Window = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan WriteRateWindow = TimeSpan.FromSeconds(0.5);
 
     private readonly Lock _lock = new();
     private long _windowStart = time.GetTimestamp();
     private long _bytesWrittenInWindow;
-    private double _writtenPerSecond;
+    private double _bytesWrittenPerSecond;
 
     // The timestamp at which all bytes granted so far are within the rate.
     private long _nextSendAllowedAt = time.GetTimestamp();
@@ -37,8 +37,8 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
         {
             long now = time.GetTimestamp();
             UpdateWriteRate(now);
-            double rate = Math.Max(bytesPerSecondMin, WriteRateMultiplier * _writtenPerSecond);
-            _nextSendAllowedAt = Math.Max(_nextSendAllowedAt, now) + (long)(bytes / rate * time.TimestampFrequency);
+            double allowedBytesPerSecond = Math.Max(bytesPerSecondMin, WriteRateMultiplier * _bytesWrittenPerSecond);
+            _nextSendAllowedAt = Math.Max(_nextSendAllowedAt, now) + (long)(bytes / allowedBytesPerSecond * time.TimestampFrequency);
             return time.GetElapsedTime(now, _nextSendAllowedAt);
         }
     }
@@ -46,16 +46,16 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
     /// <summary>Waits for the delay that <see cref="Reserve"/> returns.</summary>
     public ValueTask ThrottleAsync(long bytes)
     {
-        TimeSpan wait = Reserve(bytes);
-        return wait > TimeSpan.Zero ? InterruptibleDelay.WaitAsync(wait, time, CancellationToken.None) : ValueTask.CompletedTask;
+        TimeSpan delay = Reserve(bytes);
+        return delay > TimeSpan.Zero ? InterruptibleDelay.WaitAsync(delay, time, CancellationToken.None) : ValueTask.CompletedTask;
     }
 
     private void UpdateWriteRate(long now)
     {
         TimeSpan elapsed = time.GetElapsedTime(_windowStart, now);
-        if (elapsed < Window)
+        if (elapsed < WriteRateWindow)
             return;
-        _writtenPerSecond = _bytesWrittenInWindow / elapsed.TotalSeconds;
+        _bytesWrittenPerSecond = _bytesWrittenInWindow / elapsed.TotalSeconds;
         (_bytesWrittenInWindow, _windowStart) = (0, now);
     }
 }

@@ -29,17 +29,17 @@ internal sealed class DiskWorker
 
     private readonly ITransport _transport;
     private readonly NodeMetrics _metrics;
-    private readonly SlowFlushLogger _slowFlushes;
+    private readonly SlowFlushLogger _slowFlushLogger;
     private readonly WorkQueue<LogJob> _jobs;
     private readonly WalBatch _batch = new();
     private readonly List<GroupLogSink> _groupsInBatch = [];
-    private readonly TimeProvider _time;
-    private readonly Action<string?> _spaceChanged;
+    private readonly TimeProvider _clock;
+    private readonly Action<string?> _onDiskSpaceChanged;
     private readonly Executor _thread;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Action _append;
-    private readonly Action _reserveSpace;
-    private volatile TaskCompletionSource _diskFull = new();
+    private readonly CancellationTokenSource _stopCancellation = new();
+    private readonly Action _appendAction;
+    private readonly Action _reserveSpaceAction;
+    private volatile TaskCompletionSource _diskFullSignal = new();
 
     // Owned by the loop.
     private bool _needsScheduling;
@@ -49,20 +49,20 @@ internal sealed class DiskWorker
         WriteAheadLog log,
         ITransport transport,
         NodeMetrics metrics,
-        SlowFlushLogger slowFlushes,
+        SlowFlushLogger slowFlushLogger,
         CatchUpThrottle throttle,
-        TimeProvider time,
-        Action<string?> spaceChanged,
+        TimeProvider clock,
+        Action<string?> onDiskSpaceChanged,
         Action<Exception> onError)
     {
-        (_thread, _time, _slowFlushes) = (thread, time, slowFlushes);
-        _spaceChanged = spaceChanged;
-        _append = () =>
+        (_thread, _clock, _slowFlushLogger) = (thread, clock, slowFlushLogger);
+        _onDiskSpaceChanged = onDiskSpaceChanged;
+        _appendAction = () =>
         {
-            slowFlushes.OnFlushStarted();
+            slowFlushLogger.OnFlushStarted();
             log.Append(_batch);
         };
-        _reserveSpace = () => ReserveSpace(log);
+        _reserveSpaceAction = () => ReserveSpace(log);
         Throttle = throttle;
         _metrics = metrics;
         _transport = transport;
@@ -76,11 +76,11 @@ internal sealed class DiskWorker
     public int QueueLength => _jobs.QueueLength;
 
     /// <summary>Whether a write is waiting for disk space.</summary>
-    public bool IsDiskFull => _diskFull.Task.IsCompleted;
+    public bool IsDiskFull => _diskFullSignal.Task.IsCompleted;
 
     public Task StopAsync()
     {
-        _stopping.Cancel();
+        _stopCancellation.Cancel();
         return _jobs.StopAsync();
     }
 
@@ -106,17 +106,17 @@ internal sealed class DiskWorker
     public void Enqueue(Action work) => _jobs.Add(new LogJob(null!, null, work));
 
     /// <summary>Tries again to reserve space for future segments; see <see cref="WriteAheadLog.LookForRoom"/>.</summary>
-    public void ReserveSpace() => Enqueue(_reserveSpace);
+    public void ReserveSpace() => Enqueue(_reserveSpaceAction);
 
     /// <summary>Completes when all earlier jobs have finished, the queue has ended, or a write is waiting for disk space.</summary>
     /// <param name="group">The group.</param>
-    /// <param name="done">Completes only when all earlier jobs have finished.</param>
-    public Task DrainAsync(GroupLogSink group, out Task done)
+    /// <param name="writesDoneTask">Completes only when all earlier jobs have finished.</param>
+    public Task DrainAsync(GroupLogSink group, out Task writesDoneTask)
     {
-        TaskCompletionSource drained = new();
-        Enqueue(group, drained.SetResult);
-        done = drained.Task;
-        return Task.WhenAny(done, _jobs.Completion, _diskFull.Task);
+        TaskCompletionSource drainCompletion = new();
+        Enqueue(group, drainCompletion.SetResult);
+        writesDoneTask = drainCompletion.Task;
+        return Task.WhenAny(writesDoneTask, _jobs.Completion, _diskFullSignal.Task);
     }
 
     // A full disk is ignored here, because the next write reports it and waits.
@@ -144,11 +144,11 @@ internal sealed class DiskWorker
             bytes += ready.Persist?.Bytes ?? 0;
             if (bytes < WriteBytesMax)
                 continue;
-            await WriteReadysAsync().InPlace();
+            await WriteReadyBatchAsync().InPlace();
             bytes = 0;
         }
         if (_groupsInBatch.Count > 0)
-            await WriteReadysAsync().InPlace();
+            await WriteReadyBatchAsync().InPlace();
         foreach (LogJob job in jobs)
         {
             if (job.Work is not null)
@@ -166,30 +166,30 @@ internal sealed class DiskWorker
                 write();
                 break;
             }
-            catch (StorageFullException e) when (!_stopping.IsCancellationRequested)
+            catch (StorageFullException e) when (!_stopCancellation.IsCancellationRequested)
             {
-                if (_diskFull.TrySetResult())
-                    _spaceChanged(e.Message);
-                await _thread.PauseAsync(DiskFullRetryDelay, _time, _stopping.Token).InPlace();
+                if (_diskFullSignal.TrySetResult())
+                    _onDiskSpaceChanged(e.Message);
+                await _thread.PauseAsync(DiskFullRetryDelay, _clock, _stopCancellation.Token).InPlace();
             }
         }
         if (!IsDiskFull)
             return;
-        _diskFull = new TaskCompletionSource();
-        _spaceChanged(null);
+        _diskFullSignal = new TaskCompletionSource();
+        _onDiskSpaceChanged(null);
     }
 
-    private async ValueTask WriteReadysAsync()
+    private async ValueTask WriteReadyBatchAsync()
     {
         _batch.Clear();
         foreach (GroupLogSink group in _groupsInBatch)
             group.Stage(_batch);
-        long start = _metrics.GetStartTimestamp();
-        await RetryWhileDiskFullAsync(_append).InPlace();
+        long startTimestamp = _metrics.GetStartTimestamp();
+        await RetryWhileDiskFullAsync(_appendAction).InPlace();
         if (!_batch.IsEmpty)
             await _thread.WaitForFlushAsync().InPlace();
-        _slowFlushes.OnFlushCompleted();
-        _metrics.RecordLogWrite(_batch.Bytes, start);
+        _slowFlushLogger.OnFlushCompleted();
+        _metrics.RecordLogWrite(_batch.Bytes, startTimestamp);
         Throttle.RecordWrite(_batch.Bytes);
         foreach (GroupLogSink group in _groupsInBatch)
             group.SendAfterPersist(_transport);

@@ -21,16 +21,16 @@ internal sealed class GroupLogSink(
     Scheduler scheduler,
     Action<NodeInput> post) : ILogSink
 {
-    private readonly List<Ready> _readys = [];
-    private readonly CatchUpReadTracker _peerReads = new(disk.Throttle);
+    private readonly List<Ready> _readyBatch = [];
+    private readonly CatchUpReadTracker _catchUpReads = new(disk.Throttle);
     private WalBatch? _stagedBatch;
 
     /// <summary>Null outside a simulation.</summary>
-    public INodeTestHooks? Probe { get; init; }
+    public INodeTestHooks? TestHooks { get; init; }
 
     public void Persist(Ready ready)
     {
-        Probe?.BeforePersist(ready);
+        TestHooks?.BeforePersist(ready);
         timer.OnQueued(ready);
         disk.Persist(this, ready);
     }
@@ -91,7 +91,7 @@ internal sealed class GroupLogSink(
     public void Read(LogRange range)
     {
         bool isForPeer = IsForPeer(range);
-        if (!isForPeer || _peerReads.TryBegin(range.First))
+        if (!isForPeer || _catchUpReads.TryBegin(range.First))
         {
             readLimiter.Threads.Add(() => _ = ReadAsync(range, isForPeer));
         }
@@ -100,18 +100,18 @@ internal sealed class GroupLogSink(
     /// <summary>Adds a Ready to the next write. Returns true for the first one.</summary>
     public bool AddToBatch(Ready ready)
     {
-        Invariant.Check(_stagedBatch is null && (_readys.Count == 0 || ready.Number > _readys[^1].Number));
-        _readys.Add(ready);
-        return _readys.Count == 1;
+        Invariant.Check(_stagedBatch is null && (_readyBatch.Count == 0 || ready.Number > _readyBatch[^1].Number));
+        _readyBatch.Add(ready);
+        return _readyBatch.Count == 1;
     }
 
-    public void Stage(WalBatch batch) => store.Stage(_readys, _stagedBatch = batch);
+    public void Stage(WalBatch batch) => store.Stage(_readyBatch, _stagedBatch = batch);
 
     /// <summary>Sends the votes and acknowledgements that waited for the write to be durable.</summary>
     public void SendAfterPersist(ITransport transport)
     {
         Invariant.Check(_stagedBatch is { IsDurable: true });
-        foreach (Ready ready in _readys)
+        foreach (Ready ready in _readyBatch)
         {
             foreach (Message message in ready.SendAfterPersist.Span)
                 transport.Send(message);
@@ -123,8 +123,8 @@ internal sealed class GroupLogSink(
     {
         Invariant.Check(_stagedBatch is { IsDurable: true });
         _stagedBatch = null;
-        long lastReadyNumber = _readys[^1].Number;
-        _readys.Clear();
+        long lastReadyNumber = _readyBatch[^1].Number;
+        _readyBatch.Clear();
         post(new PersistedInput(lastReadyNumber));
     }
 
@@ -139,7 +139,7 @@ internal sealed class GroupLogSink(
             bytes = BytesOf(entries.Span);
             readLimiter.Reserve(bytes);
             if (isForPeer)
-                await _peerReads.EndAsync(range.First, bytes).ConfigureAwait(true);
+                await _catchUpReads.EndAsync(range.First, bytes).ConfigureAwait(true);
             post(new LogReadInput(range, entries));
         }
         catch (Exception e)

@@ -26,13 +26,13 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
     private const int NewestSegmentSavingsDivisor = 16;
 
     // For each group, the segment during which it was asked for a checkpoint. Owned by the log's thread, as are the next two fields.
-    private readonly Dictionary<long, long> _checkpointRequestSegments = [];
+    private readonly Dictionary<long, long> _checkpointRequestSegmentByGroup = [];
     private long _warnedAtBytes;
     private long _failedAtSegment;
 
     private volatile HashSet<GroupId> _blockingGroups = [];
-    private long _generation = -1;
-    private int _isQueued;
+    private long _checkedLayoutVersion = -1;
+    private int _isCompactionQueued;
 
     /// <summary>Whether a group's entries cannot be copied, so that the log shrinks only if the group releases them.</summary>
     public bool IsBlockedBy(GroupId group) => _blockingGroups.Contains(group);
@@ -40,8 +40,9 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
     /// <summary>Queues a compaction if the log has changed since the last one.</summary>
     public void Tick()
     {
-        if (log.BuiltInLog is { } segments && segments.LayoutVersion != Volatile.Read(ref _generation) && Interlocked.Exchange(ref _isQueued, 1) == 0)
-            disk.Enqueue(() => Compact(segments));
+        if (log.BuiltInLog is { } segmentLog && segmentLog.LayoutVersion != Volatile.Read(ref _checkedLayoutVersion)
+            && Interlocked.Exchange(ref _isCompactionQueued, 1) == 0)
+            disk.Enqueue(() => Compact(segmentLog));
     }
 
     // Returns the groups that an erasure waits for, or else the fewest of the oldest groups that are worth copying.
@@ -60,72 +61,72 @@ internal sealed class LogCompactor(WriteAheadLog log, DiskWorker disk, long segm
         return [];
     }
 
-    private void Compact(SegmentLog segments)
+    private void Compact(SegmentLog segmentLog)
     {
-        long generation = segments.LayoutVersion;
-        bool mayHaveMore = _failedAtSegment != segments.CurrentSegment && TryCompactOnce(segments);
-        Volatile.Write(ref _generation, mayHaveMore ? -1 : generation);
-        Volatile.Write(ref _isQueued, 0);
+        long layoutVersion = segmentLog.LayoutVersion;
+        bool mayHaveMoreToCompact = _failedAtSegment != segmentLog.CurrentSegmentSequence && TryCompactOnce(segmentLog);
+        Volatile.Write(ref _checkedLayoutVersion, mayHaveMoreToCompact ? -1 : layoutVersion);
+        Volatile.Write(ref _isCompactionQueued, 0);
         Tick();
     }
 
-    private bool TryCompactOnce(SegmentLog segments)
+    private bool TryCompactOnce(SegmentLog segmentLog)
     {
-        List<GroupLogUsage> chosen = ChooseGroups(segments.GetUsageByGroup());
-        if (chosen.Count == 0)
+        List<GroupLogUsage> chosenGroups = ChooseGroups(segmentLog.GetUsageByGroup());
+        if (chosenGroups.Count == 0)
         {
-            _checkpointRequestSegments.Clear();
+            _checkpointRequestSegmentByGroup.Clear();
             (_blockingGroups, _warnedAtBytes) = ([], 0);
             return false;
         }
-        if (chosen.FindAll(static group => group.EntryBytes > GroupCopyBytesMax) is [_, ..] oversizedGroups)
-            return MarkBlocked(segments, oversizedGroups, $"more than {GroupCopyBytesMax} bytes are never copied");
+        if (chosenGroups.FindAll(static group => group.EntryBytes > GroupCopyBytesMax) is [_, ..] oversizedGroups)
+            return MarkBlocked(segmentLog, oversizedGroups, $"more than {GroupCopyBytesMax} bytes are never copied");
 
         List<GroupLogUsage> groupsToCopy = [];
         long bytes = 0;
-        foreach (GroupLogUsage group in chosen)
+        foreach (GroupLogUsage group in chosenGroups)
         {
             if (bytes >= CopyBatchBytesMax)
                 break;
-            if (ShouldDeferCopy(group, segments.CurrentSegment))
+            if (ShouldDeferCopy(group, segmentLog.CurrentSegmentSequence))
                 continue;
             groupsToCopy.Add(group);
             bytes += group.EntryBytes;
         }
-        return groupsToCopy.Count > 0 && TryCopy(segments, groupsToCopy);
+        return groupsToCopy.Count > 0 && TryCopy(segmentLog, groupsToCopy);
     }
 
     private bool ShouldDeferCopy(GroupLogUsage usage, long segment)
     {
         // A copy would carry erased data into a file that the erasure keeps. The entries of a discarded log may hold such data too.
-        if (WalGroupIdMapper.FindOwningGroup(log, usage.Group) is not { } id || findGroup(id) is { IsErasing: true })
+        if (WalGroupIdMapper.FindOwningGroup(log, usage.GroupId) is not { } id || findGroup(id) is { IsErasing: true })
             return true;
         if (usage.DelaysErasure || usage.EntryBytes * FreedToCopiedRatioMin <= segmentBytes)
             return false;
         // Many entries are cheaper to release than to copy again and again, so their group has until the next segment to write a checkpoint.
-        if (!_checkpointRequestSegments.ContainsKey(usage.Group) && findGroup(id)?.TryRequestCheckpoint() == true)
-            _checkpointRequestSegments[usage.Group] = segment;
-        return _checkpointRequestSegments.GetValueOrDefault(usage.Group) == segment;
+        if (!_checkpointRequestSegmentByGroup.ContainsKey(usage.GroupId) && findGroup(id)?.TryRequestCheckpoint() == true)
+            _checkpointRequestSegmentByGroup[usage.GroupId] = segment;
+        return _checkpointRequestSegmentByGroup.GetValueOrDefault(usage.GroupId) == segment;
     }
 
-    private bool TryCopy(SegmentLog segments, List<GroupLogUsage> groupsToCopy)
+    private bool TryCopy(SegmentLog segmentLog, List<GroupLogUsage> groupsToCopy)
     {
         try
         {
-            segments.Relocate(groupsToCopy.Select(static group => group.Group));
+            segmentLog.RelocateEntries(groupsToCopy.Select(static group => group.GroupId));
             return true;
         }
         catch (StorageException failure) when (failure is not StorageFailedException)
         {
-            return MarkBlocked(segments, groupsToCopy, failure.Message);
+            return MarkBlocked(segmentLog, groupsToCopy, failure.Message);
         }
     }
 
     // Gives up until the next segment, and warns again whenever the log has doubled.
-    private bool MarkBlocked(SegmentLog segments, List<GroupLogUsage> groups, string reason)
+    private bool MarkBlocked(SegmentLog segmentLog, List<GroupLogUsage> groups, string reason)
     {
-        _failedAtSegment = segments.CurrentSegment;
-        _blockingGroups = [.. groups.Select(group => WalGroupIdMapper.FindOwningGroup(log, group.Group)).OfType<GroupId>()];
+        _failedAtSegment = segmentLog.CurrentSegmentSequence;
+        _blockingGroups = [.. groups.Select(group => WalGroupIdMapper.FindOwningGroup(log, group.GroupId)).OfType<GroupId>()];
         foreach (GroupId id in _blockingGroups)
             findGroup(id)?.TryRequestCheckpoint();
         if (groups[0].RetainedBytes >= 2 * _warnedAtBytes)

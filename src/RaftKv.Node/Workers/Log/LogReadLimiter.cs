@@ -11,7 +11,7 @@ internal sealed class LogReadLimiter
 {
     private const long BytesPerReadMax = 4 * 1024 * 1024;
 
-    private readonly MemoryQuota _memory;
+    private readonly MemoryQuota _memoryQuota;
 
     // Never disposed of, because reads may outlive the host. The wait handles are not used, so nothing leaks.
     private readonly SemaphoreSlim _applyReadSlots;
@@ -24,10 +24,10 @@ internal sealed class LogReadLimiter
     /// <param name="processors">How many reads can run in parallel.</param>
     public LogReadLimiter(MemoryQuota memory, int payloadBytesMax, Executor threads, int processors)
     {
-        (_memory, Threads) = (memory, threads);
+        (_memoryQuota, Threads) = (memory, threads);
         BytesPerRead = Math.Min(BytesPerReadMax, memory.BytesMax / 2);
-        int slots = (int)Math.Clamp(memory.BytesMax / 2 / Math.Max(BytesPerRead, payloadBytesMax), 1, processors);
-        (_applyReadSlots, _peerReadSlots) = (new SemaphoreSlim(slots), new SemaphoreSlim(slots));
+        int slotCount = (int)Math.Clamp(memory.BytesMax / 2 / Math.Max(BytesPerRead, payloadBytesMax), 1, processors);
+        (_applyReadSlots, _peerReadSlots) = (new SemaphoreSlim(slotCount), new SemaphoreSlim(slotCount));
     }
 
     /// <summary>The threads that read entries.</summary>
@@ -40,12 +40,12 @@ internal sealed class LogReadLimiter
     public Task EnterAsync(bool isForPeer) => GetSemaphore(isForPeer).WaitAsync();
 
     /// <summary>Accounts for the bytes that an admitted read holds.</summary>
-    public void Reserve(long bytes) => _memory.Reserve(bytes);
+    public void Reserve(long bytes) => _memoryQuota.Reserve(bytes);
 
     /// <summary>Releases a read's bytes and its slot.</summary>
     public void Leave(bool isForPeer, long bytes)
     {
-        _memory.Release(bytes);
+        _memoryQuota.Release(bytes);
         GetSemaphore(isForPeer).Release();
     }
 

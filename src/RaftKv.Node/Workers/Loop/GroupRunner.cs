@@ -29,8 +29,8 @@ internal sealed class GroupRunner(
     private const int DeferredTicksMax = 16;
 
     private readonly RecoveryTracker _recovery = new();
-    private readonly TaskCompletionSource _stopped = new();
-    private readonly TaskCompletionSource _handedOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _stopCompletion = new();
+    private readonly TaskCompletionSource _handOverCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private NodeDriver _driver = createDriver();
     private DrainStartedInput? _drainRequest;
     private int _ticksSincePublished;
@@ -38,7 +38,7 @@ internal sealed class GroupRunner(
     // Whether the last pump found the group quiesced, and no input has been handled since.
     private bool _isQuiesced;
     private int _deferredTicks;
-    private bool _mustPublish;
+    private bool _mustPublishStatus;
 
     // Whether any input other than a tick has arrived since the status was last published.
     private bool _hadInput;
@@ -62,15 +62,15 @@ internal sealed class GroupRunner(
     public RaftKvException? StopReason => _driver.StopReason;
 
     /// <summary>Completes when the driver has stopped. It rejects later inputs.</summary>
-    public Task Stopped => _stopped.Task;
+    public Task WhenStopped => _stopCompletion.Task;
 
     /// <summary>
     /// Completes when a draining member has handed over its leadership and voter role as far as possible, or the driver has stopped.
     /// </summary>
-    public Task HandedOver => _handedOver.Task;
+    public Task WhenHandedOver => _handOverCompletion.Task;
 
     /// <inheritdoc cref="RecoveryTracker.Completion"/>
-    public Task Recovered => _recovery.Completion;
+    public Task WhenRecovered => _recovery.Completion;
 
     public void Handle(NodeInput input)
     {
@@ -104,34 +104,35 @@ internal sealed class GroupRunner(
         }
         catch (Exception e)
         {
-            Fault(e);
+            StopWithError(e);
         }
         ReportMemoryUsage();
         _recovery.Update(_driver);
-        bool stopped = _driver.StopReason is not null;
-        IInlinableWorkItem? inlineWork = beginApply(stopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
+        bool isStopped = _driver.StopReason is not null;
+        IInlinableWorkItem? inlineWork = beginApply(
+            isStopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
         RaftStatus lastStatus = publisher.Status.Raft;
-        bool hasChanged = publisher.Status is var published
-            && (published.IsRebuilding != _driver.IsRebuilding || published.IsStateDisputed != _driver.IsStateDisputed
-                || published.NotReadyReason != _driver.NotReadyReason || published.Health != _driver.Health);
+        bool hasChanged = publisher.Status is var publishedStatus
+            && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
+                || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
         _isQuiesced = leaseClock is null && _driver.IsAtRest;
         bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
-        if (_mustPublish || publisher.IsOutdated || hasChanged || becameQuiesced || stopped
+        if (_mustPublishStatus || publisher.IsStatusOutdated || hasChanged || becameQuiesced || isStopped
             || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
         {
-            Publish();
+            PublishStatus();
         }
 
-        if (!_handedOver.Task.IsCompleted && _driver.IsHandedOver)
-            _handedOver.SetResult();
-        if (stopped)
-            _stopped.TrySetResult();
+        if (!_handOverCompletion.Task.IsCompleted && _driver.IsHandedOver)
+            _handOverCompletion.SetResult();
+        if (isStopped)
+            _stopCompletion.TrySetResult();
         return inlineWork;
     }
 
-    public void Publish()
+    public void PublishStatus()
     {
-        (_mustPublish, _hadInput, _ticksSincePublished) = (false, false, 0);
+        (_mustPublishStatus, _hadInput, _ticksSincePublished) = (false, false, 0);
         RaftStatus status = _driver.Status;
         publisher.Publish(new RaftNodeStatus
         {
@@ -156,7 +157,7 @@ internal sealed class GroupRunner(
         if (input is TickInput)
         {
             RaftNodeStatus lastStatus = publisher.Status;
-            _mustPublish |= (++_ticksSincePublished >= StatusRefreshTicks && MayHaveChanged(lastStatus)) || HasChangedSince(lastStatus);
+            _mustPublishStatus |= (++_ticksSincePublished >= StatusRefreshTicks && MayHaveChanged(lastStatus)) || HasChangedSince(lastStatus);
             proposalLimiter.AdjustLimits(_driver.IsBehind);
         }
         else
@@ -174,7 +175,7 @@ internal sealed class GroupRunner(
         }
         catch (Exception e)
         {
-            Fault(e);
+            StopWithError(e);
         }
         ReportMemoryUsage();
     }
@@ -194,7 +195,7 @@ internal sealed class GroupRunner(
     private void RestartAfterRepair()
     {
         _driver = createDriver();
-        _mustPublish = true;
+        _mustPublishStatus = true;
         if (_drainRequest is not null)
             _driver.Handle(_drainRequest);
         _driver.Pump();
@@ -219,5 +220,5 @@ internal sealed class GroupRunner(
         || lastStatus.PendingProposals != _driver.PendingProposals || lastStatus.PendingReads != _driver.PendingReads;
 
     // An exception here is a bug. It stops the group but not the process.
-    private void Fault(Exception error) => _driver.Stop(StopReasons.From(error));
+    private void StopWithError(Exception error) => _driver.Stop(StopReasons.From(error));
 }

@@ -16,8 +16,8 @@ internal sealed class LeaderLeaseClock(TimeProvider time, TimeSpan tickInterval)
     public long TakeElapsedTicks()
     {
         long elapsedTicks = time.GetElapsedTime(_startedAt).Ticks / tickInterval.Ticks;
-        long due = elapsedTicks - _takenTicks;
+        long dueTicks = elapsedTicks - _takenTicks;
         _takenTicks = elapsedTicks;
-        return due;
+        return dueTicks;
     }
 }

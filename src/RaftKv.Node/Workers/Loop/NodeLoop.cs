@@ -40,14 +40,14 @@ internal sealed class NodeLoop : IPoolWorkItem
     // Reused for each delivery. A driver may retain messages, but never their list.
     private readonly List<Message> _groupMessages = [];
     private readonly MessagesInput _reusedMessagesInput;
-    private readonly MemoryQuota _receiveMemory;
-    private readonly EntryMemoryLimiter _entryMemory;
+    private readonly MemoryQuota _receiveQuota;
+    private readonly EntryMemoryLimiter _entryMemoryLimiter;
 
     // Groups that wait for other groups to free entry memory. Each is queued at most once.
-    private readonly Queue<GroupRunner> _waitingForMemory = new();
+    private readonly Queue<GroupRunner> _groupsWaitingForMemory = new();
     private List<LoopInput> _inputs = [];
     private List<LoopInput> _spareInputList = [];
-    private TaskCompletionSource? _memoryFreed;
+    private TaskCompletionSource? _memoryFreedSignal;
     private IInlinableWorkItem? _inlineWork;
     private ITransport _transport = null!;
     private DiskWorker _disk = null!;
@@ -55,13 +55,13 @@ internal sealed class NodeLoop : IPoolWorkItem
     // The sizes of the queued messages and of the messages being handled.
     private long _queuedBytes;
     private long _processingBytes;
-    private bool _tickQueued;
-    private bool _running = true;
+    private bool _isTickQueued;
+    private bool _isRunning = true;
 
     /// <summary>Creates a loop. Nothing runs before <see cref="Start"/>.</summary>
     public NodeLoop(Executor thread, Scheduler scheduler, MemoryQuota received, EntryMemoryLimiter entries)
     {
-        (_thread, _scheduler, _receiveMemory, _entryMemory) = (thread, scheduler, received, entries);
+        (_thread, _scheduler, _receiveQuota, _entryMemoryLimiter) = (thread, scheduler, received, entries);
         _reusedMessagesInput = new MessagesInput(_groupMessages);
     }
 
@@ -119,9 +119,9 @@ internal sealed class NodeLoop : IPoolWorkItem
     {
         lock (_lock)
         {
-            if (_tickQueued)
+            if (_isTickQueued)
                 return;
-            _tickQueued = true;
+            _isTickQueued = true;
         }
         if (Add(new LoopInput(null, TickInput.Instance)))
             _thread.Add(this);
@@ -149,25 +149,25 @@ internal sealed class NodeLoop : IPoolWorkItem
     // A delivery larger than the whole budget is admitted when nothing else is queued.
     private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? memoryFreed)
     {
-        bool mustRun;
+        bool mustRunLoop;
         lock (_lock)
         {
             long usedBytes = _queuedBytes + _processingBytes;
-            if (usedBytes > 0 && usedBytes + bytes > _receiveMemory.BytesMax)
+            if (usedBytes > 0 && usedBytes + bytes > _receiveQuota.BytesMax)
             {
-                _memoryFreed ??= new TaskCompletionSource();
-                memoryFreed = _memoryFreed.Task;
+                _memoryFreedSignal ??= new TaskCompletionSource();
+                memoryFreed = _memoryFreedSignal.Task;
                 return false;
             }
             _inputs.Add(new LoopInput(null, new MessagesInput(messages)));
             _queuedBytes += bytes;
-            _receiveMemory.Reserve(bytes);
-            mustRun = !_running;
-            _running = true;
+            _receiveQuota.Reserve(bytes);
+            mustRunLoop = !_isRunning;
+            _isRunning = true;
         }
         // A quick command is applied here after the loop is released, so a slow disk can delay only this connection. The log's thread must never do
         // this, because a state machine that waits for disk space needs that thread to free some.
-        if (mustRun)
+        if (mustRunLoop)
             Run(RoundsInlineMax, appliesInline: true);
         memoryFreed = null;
         return true;
@@ -185,9 +185,9 @@ internal sealed class NodeLoop : IPoolWorkItem
         lock (_lock)
         {
             _inputs.Add(input);
-            bool mustRun = !_running;
-            _running = true;
-            return mustRun;
+            bool mustRunLoop = !_isRunning;
+            _isRunning = true;
+            return mustRunLoop;
         }
     }
 
@@ -195,7 +195,7 @@ internal sealed class NodeLoop : IPoolWorkItem
     // deadlock on it.
     private void Run(int roundsMax, bool appliesInline = false)
     {
-        using DedicatedThread.Scope scope = _scheduler.EnterContext();
+        using DedicatedThread.SynchronizationContextScope scope = _scheduler.EnterContext();
         IInlinableWorkItem? inlineWork = RunRounds(roundsMax);
         if (appliesInline)
             inlineWork?.RunInline();
@@ -224,25 +224,25 @@ internal sealed class NodeLoop : IPoolWorkItem
     private List<LoopInput>? TakeInputs()
     {
         TaskCompletionSource? memoryFreed = null;
-        List<LoopInput>? taken = null;
+        List<LoopInput>? takenInputs = null;
         lock (_lock)
         {
             if (_processingBytes > 0)
             {
-                _receiveMemory.Release(_processingBytes);
-                (memoryFreed, _memoryFreed) = (_memoryFreed, null);
+                _receiveQuota.Release(_processingBytes);
+                (memoryFreed, _memoryFreedSignal) = (_memoryFreedSignal, null);
             }
             (_processingBytes, _queuedBytes) = (_queuedBytes, 0);
             _spareInputList.Clear();
-            _running = _inputs.Count > 0;
-            if (_running)
+            _isRunning = _inputs.Count > 0;
+            if (_isRunning)
             {
-                (taken, _spareInputList, _inputs) = (_inputs, _inputs, _spareInputList);
-                _tickQueued = false;
+                (takenInputs, _spareInputList, _inputs) = (_inputs, _inputs, _spareInputList);
+                _isTickQueued = false;
             }
         }
         memoryFreed?.SetResult();
-        return taken;
+        return takenInputs;
     }
 
     private void Handle(List<LoopInput> inputs)
@@ -262,9 +262,9 @@ internal sealed class NodeLoop : IPoolWorkItem
         {
             Dispatch(group, input.Input);
         }
-        else if (input.Input is MessagesInput arrived)
+        else if (input.Input is MessagesInput messagesInput)
         {
-            Deliver(arrived.Messages);
+            Deliver(messagesInput.Messages);
         }
         else
         {
@@ -276,12 +276,12 @@ internal sealed class NodeLoop : IPoolWorkItem
     // Consecutive messages for one group are delivered together. Messages for a group that does not run here are dropped, and their senders retry.
     private void Deliver(IReadOnlyList<Message> messages)
     {
-        for (int next = 0; next < messages.Count;)
+        for (int messageIndex = 0; messageIndex < messages.Count;)
         {
-            GroupId id = messages[next].Group;
+            GroupId id = messages[messageIndex].Group;
             _groupMessages.Clear();
-            while (next < messages.Count && messages[next].Group == id)
-                _groupMessages.Add(messages[next++]);
+            while (messageIndex < messages.Count && messages[messageIndex].Group == id)
+                _groupMessages.Add(messages[messageIndex++]);
             if (_groups.TryGetValue(id, out GroupRunner? group))
                 Dispatch(group, _reusedMessagesInput);
         }
@@ -300,9 +300,10 @@ internal sealed class NodeLoop : IPoolWorkItem
         foreach (GroupRunner group in _groupsWithWork)
             Pump(group);
         _groupsWithWork.Clear();
-        for (int waiting = _waitingForMemory.Count; waiting > 0 && _entryMemory.HasSharedCapacity; waiting--)
+        for (int waitingGroupCount = _groupsWaitingForMemory.Count; waitingGroupCount > 0
+            && _entryMemoryLimiter.HasSharedCapacity; waitingGroupCount--)
         {
-            GroupRunner group = _waitingForMemory.Dequeue();
+            GroupRunner group = _groupsWaitingForMemory.Dequeue();
             group.IsInMemoryWaitQueue = false;
             Pump(group);
         }
@@ -321,7 +322,7 @@ internal sealed class NodeLoop : IPoolWorkItem
         if (!group.WaitsForMemory || group.IsInMemoryWaitQueue)
             return;
         group.IsInMemoryWaitQueue = true;
-        _waitingForMemory.Enqueue(group);
+        _groupsWaitingForMemory.Enqueue(group);
     }
 
     private void Flush()

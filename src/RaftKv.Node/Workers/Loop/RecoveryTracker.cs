@@ -10,7 +10,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class RecoveryTracker
 {
     private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private LogIndex? _target;
+    private LogIndex? _targetIndex;
 
     /// <summary>Also completes if the member stops, or first needs other members for a repair or rebuild.</summary>
     public Task Completion => _completion.Task;
@@ -19,8 +19,8 @@ internal sealed class RecoveryTracker
     {
         if (_completion.Task.IsCompleted)
             return;
-        _target ??= GetTargetIndex(driver.Status);
-        if (driver.Applied >= _target || driver.StopReason is not null || driver.IsRepairing || driver.IsRebuilding)
+        _targetIndex ??= GetTargetIndex(driver.Status);
+        if (driver.Applied >= _targetIndex || driver.StopReason is not null || driver.IsRepairing || driver.IsRebuilding)
             _completion.TrySetResult();
     }
 

@@ -9,14 +9,14 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Posts what the transport receives to the loop.</summary>
 internal sealed class TransportToLoopAdapter(
-    NodeLoop loop, Action<NodeId, EndPoint> nonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> findGroup) : ITransportReceiver
+    NodeLoop loop, Action<NodeId, EndPoint> onNonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> findGroup) : ITransportReceiver
 {
     public LogFormatRange? Formats { get; init; }
 
     public ValueTask ReceiveAsync(IReadOnlyList<Message> messages, CancellationToken stopping)
     {
-        ValueTask posting = loop.PostAsync(messages);
-        return posting.IsCompletedSuccessfully ? posting : new ValueTask(posting.AsTask().WaitAsync(stopping));
+        ValueTask postTask = loop.PostAsync(messages);
+        return postTask.IsCompletedSuccessfully ? postTask : new ValueTask(postTask.AsTask().WaitAsync(stopping));
     }
 
     public void PeerApplied(NodeId peer, GroupId group, LogIndex applied) => loop.Post(group, new PeerAppliedInput(peer, applied));
@@ -35,7 +35,7 @@ internal sealed class TransportToLoopAdapter(
             findGroup(group)?.DatagramReceived?.Invoke(from, datagram);
     }
 
-    public void Knocked(NodeId node, EndPoint address) => nonPeerConnected(node, address);
+    public void Knocked(NodeId node, EndPoint address) => onNonPeerConnected(node, address);
 
     public void ConnectionRefused() => metrics.RecordRefusedConnection();
 

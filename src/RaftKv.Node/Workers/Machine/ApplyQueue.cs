@@ -30,16 +30,16 @@ internal sealed class ApplyQueue : IApplySink
     private readonly IStateMachine _machine;
     private readonly CommandApplier _applier;
     private readonly NodeMetrics _metrics;
-    private readonly CommitLatencyTracker _timer;
-    private readonly Action<NodeInput> _post;
+    private readonly CommitLatencyTracker _commitLatency;
+    private readonly Action<NodeInput> _postInput;
     private readonly WorkQueue<ApplyJob> _jobs;
     private readonly FollowerApplyBatcher _batcher;
-    private readonly List<ReadOnlyMemory<Entry>> _pages = [];
+    private readonly List<ReadOnlyMemory<Entry>> _entryPages = [];
     private readonly StateDigestWorker? _digestWorker;
-    private readonly DiskSpaceGuardedMachine? _diskSpace;
+    private readonly DiskSpaceGuardedMachine? _diskSpaceGuard;
 
     // Each item is a caller that waits for the checkpoint, or null.
-    private readonly WorkQueue<TaskCompletionSource?>? _checkpoints;
+    private readonly WorkQueue<TaskCompletionSource?>? _checkpointQueue;
 
     // Held while a checkpoint is written and reported, and while a snapshot is installed, so that a checkpoint of the old state is never reported
     // after the installation.
@@ -49,7 +49,7 @@ internal sealed class ApplyQueue : IApplySink
     private volatile MachinePositions _positions;
     private bool _isIdleWorkQueued;
     private volatile bool _isHalted;
-    private int _checkpointQueued;
+    private int _isCheckpointQueued;
     private readonly OptionalTimestamp _checkpointPostponedAt = new();
 
     // Whether the current round has queued exactly one quick command. Owned by the loop.
@@ -60,18 +60,18 @@ internal sealed class ApplyQueue : IApplySink
         IStateMachine machine,
         CommandApplier applier,
         StateDigestWorker? digestWorker,
-        DiskSpaceGuardedMachine? diskSpace,
-        CommitLatencyTracker timer,
+        DiskSpaceGuardedMachine? diskSpaceGuard,
+        CommitLatencyTracker commitLatency,
         Action<NodeInput> post,
         Action<Exception> onError)
     {
         _host = host;
         _metrics = host.Metrics;
-        _timer = timer;
+        _commitLatency = commitLatency;
         _machine = machine;
         _applier = applier;
-        (_digestWorker, _diskSpace) = (digestWorker, diskSpace);
-        _post = post;
+        (_digestWorker, _diskSpaceGuard) = (digestWorker, diskSpaceGuard);
+        _postInput = post;
         _positions = new MachinePositions(machine.Applied, machine.Durable);
         _incomingSnapshots = machine is ISnapshotMachine snapshotMachine
             ? new IncomingSnapshotManager(snapshotMachine, host.WorkThreads, onError)
@@ -80,7 +80,7 @@ internal sealed class ApplyQueue : IApplySink
         // Does not use the host's clock, because an application's test may never advance it.
         _batcher = new FollowerApplyBatcher(host.Scheduler, machine as IApplyHints, _jobs.Schedule);
         if (machine.CheckpointsBesideApply)
-            _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, onError);
+            _checkpointQueue = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, onError);
     }
 
     /// <summary>The state machine's position when it was opened or last replaced. Reading it does not call the state machine.</summary>
@@ -103,8 +103,8 @@ internal sealed class ApplyQueue : IApplySink
         _batcher.Flush();
         _batcher.Dispose();
         await _jobs.StopAsync().ConfigureAwait(true);
-        if (_checkpoints is not null)
-            await _checkpoints.StopAsync().ConfigureAwait(true);
+        if (_checkpointQueue is not null)
+            await _checkpointQueue.StopAsync().ConfigureAwait(true);
         if (_incomingSnapshots is not null)
             await _incomingSnapshots.StopAsync().ConfigureAwait(true);
     }
@@ -119,24 +119,24 @@ internal sealed class ApplyQueue : IApplySink
     /// <summary>Writes a checkpoint even if none is due. A full disk still postpones it.</summary>
     public Task CheckpointAsync()
     {
-        TaskCompletionSource done = new();
-        if (_checkpoints is not null)
-            _checkpoints.Add(done);
+        TaskCompletionSource completion = new();
+        if (_checkpointQueue is not null)
+            _checkpointQueue.Add(completion);
         else
-            Add(new ApplyJob(default, () => Checkpoint([done])));
-        return done.Task;
+            Add(new ApplyJob(default, () => Checkpoint([completion])));
+        return completion.Task;
     }
 
     /// <summary>Schedules a checkpoint, unless one has just failed on a full disk.</summary>
     public void RequestCheckpoint()
     {
-        if (IsCheckpointPostponed || Interlocked.Exchange(ref _checkpointQueued, 1) != 0)
+        if (IsCheckpointPostponed || Interlocked.Exchange(ref _isCheckpointQueued, 1) != 0)
             return;
         // A checkpoint may take long, so it never runs on the .NET thread pool.
-        if (_checkpoints is null)
+        if (_checkpointQueue is null)
             Add(new ApplyJob(default, Checkpoint));
         else
-            _checkpoints.Add(null);
+            _checkpointQueue.Add(null);
     }
 
     /// <summary>Runs an action between two batches.</summary>
@@ -160,16 +160,17 @@ internal sealed class ApplyQueue : IApplySink
 
     void IApplySink.Apply(ReadOnlyMemory<Entry> entries)
     {
-        _timer.OnCommitted(entries.Span[^1].Index);
+        _commitLatency.OnCommitted(entries.Span[^1].Index);
         long bytes = 0;
         foreach (Entry entry in entries.Span)
             bytes += entry.Payload.Length;
         bool wasIdle = _jobs.EnqueueWithoutScheduling(new ApplyJob(entries, null));
         _batcher.OnQueued(bytes, wasIdle);
-        _canApplyInline = wasIdle && bytes <= InlineApplyBytesMax && entries.Span is [var single] && CanApplyInline(single);
+        _canApplyInline = wasIdle && bytes <= InlineApplyBytesMax && entries.Span is [var onlyEntry] && CanApplyInline(onlyEntry);
     }
 
-    ISnapshotSink? IApplySink.Receive(long fetch) => _incomingSnapshots is null ? null : new SnapshotIntake(_incomingSnapshots.Begin(), fetch, _post);
+    ISnapshotSink? IApplySink.Receive(long fetch) =>
+        _incomingSnapshots is null ? null : new SnapshotIntake(_incomingSnapshots.Begin(), fetch, _postInput);
 
     void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => Add(new ApplyJob(default, () =>
     {
@@ -182,7 +183,7 @@ internal sealed class ApplyQueue : IApplySink
             _positions = new MachinePositions(_machine.Applied, _machine.Durable);
             _isHalted = false;
             _applier.GoOnAfter(position.Index, format);
-            _post(new MachineInstalledInput(DurablePosition));
+            _postInput(new MachineInstalledInput(DurablePosition));
         }
     }));
 
@@ -201,8 +202,8 @@ internal sealed class ApplyQueue : IApplySink
         foreach (ApplyJob job in jobs)
         {
             if (job.Work is null)
-                _pages.Add(job.Page);
-            if (job.Work is not null || _pages.Count == BatchPagesMax)
+                _entryPages.Add(job.Page);
+            if (job.Work is not null || _entryPages.Count == BatchPagesMax)
                 await ApplyPagesAsync().InPlace();
             job.Work?.Invoke();
         }
@@ -235,19 +236,19 @@ internal sealed class ApplyQueue : IApplySink
 
     private async ValueTask ApplyPagesAsync()
     {
-        if (_pages.Count == 0)
+        if (_entryPages.Count == 0)
             return;
-        long start = _metrics.GetStartTimestamp();
-        AppliedInput? applied = null;
-        for (bool isRetry = false; applied is null && !_isHalted; isRetry = true)
+        long startTimestamp = _metrics.GetStartTimestamp();
+        AppliedInput? appliedInput = null;
+        for (bool isRetry = false; appliedInput is null && !_isHalted; isRetry = true)
         {
             try
             {
-                applied = isRetry ? _applier.Resume(_pages) : _applier.Apply(_pages);
+                appliedInput = isRetry ? _applier.Resume(_entryPages) : _applier.Apply(_entryPages);
             }
-            catch (RaftKvException e) when (e.InnerException is StorageFullException full && _diskSpace is { IsStopping: false })
+            catch (RaftKvException e) when (e.InnerException is StorageFullException diskFullError && _diskSpaceGuard is { IsStopping: false })
             {
-                await _diskSpace.WaitForSpaceAsync(full).InPlace();
+                await _diskSpaceGuard.WaitForSpaceAsync(diskFullError).InPlace();
             }
             catch (Exception e) when (IsRepairable(e))
             {
@@ -255,17 +256,17 @@ internal sealed class ApplyQueue : IApplySink
                 _applier.DiscardBatch();
             }
         }
-        if (applied is null)
+        if (appliedInput is null)
         {
-            _pages.Clear();
+            _entryPages.Clear();
             return;
         }
-        _metrics.RecordApply(_pages.Sum(page => page.Length), start);
-        _pages.Clear();
+        _metrics.RecordApply(_entryPages.Sum(page => page.Length), startTimestamp);
+        _entryPages.Clear();
         // Check before posting the results: their receiver may stop the node, and a stopping queue accepts no more work.
         if (_machine.CheckpointDue)
             RequestCheckpoint();
-        _post(applied);
+        _postInput(appliedInput);
     }
 
     private void Checkpoint(List<TaskCompletionSource?> waiters)
@@ -283,19 +284,19 @@ internal sealed class ApplyQueue : IApplySink
             {
                 _machine.Checkpoint();
                 _positions = _positions with { DurablePosition = _machine.Durable };
-                _post(new CheckpointedInput(DurablePosition));
+                _postInput(new CheckpointedInput(DurablePosition));
             }
         }
         catch (StorageFullException e)
         {
             // The previous checkpoint is intact. The log still has all later entries, and is retained for longer.
-            _checkpointPostponedAt.Set(_host.Time);
+            _checkpointPostponedAt.Set(_host.Clock);
             NodeLog.CheckpointPutOff(_host.Logger, e.Message);
         }
-        Volatile.Write(ref _checkpointQueued, 0);
+        Volatile.Write(ref _isCheckpointQueued, 0);
     }
 
-    private bool IsCheckpointPostponed => _checkpointPostponedAt.Elapsed(_host.Time) < CheckpointRetryDelay;
+    private bool IsCheckpointPostponed => _checkpointPostponedAt.Elapsed(_host.Clock) < CheckpointRetryDelay;
 
     private sealed record MachinePositions(LogPosition InitialPosition, LogPosition DurablePosition);
 

@@ -18,17 +18,17 @@ internal sealed class DiskSpaceGuardedMachine(
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(0.5);
 
     private readonly Lock _gate = new();
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _stopCancellation = new();
     private ITimer? _timer;
     private int _isReclaimQueued;
     private bool _isWaitingForSpace; // the current batch found the disk full
-    private volatile bool _isLow;
+    private volatile bool _isLowOnSpace;
 
     /// <summary>Whether space is short, so that only commands that free space are accepted.</summary>
-    public bool IsLow => _isLow;
+    public bool IsLowOnSpace => _isLowOnSpace;
 
     /// <summary>Whether a batch that finds the disk full fails instead of waiting.</summary>
-    public bool IsStopping => _stopping.IsCancellationRequested;
+    public bool IsStopping => _stopCancellation.IsCancellationRequested;
 
     public LogPosition Applied => machine.Applied;
 
@@ -43,18 +43,18 @@ internal sealed class DiskSpaceGuardedMachine(
     {
         machine.Apply(commands, results);
         // While space is short, the timer checks instead, because querying the device for every batch would be slow.
-        if (!_isLow || _isWaitingForSpace)
+        if (!_isLowOnSpace || _isWaitingForSpace)
             CheckSpace();
         _isWaitingForSpace = false;
     }
 
     /// <summary>Reports that a batch has found the disk full. Completes on an apply thread when it is time to retry the batch.</summary>
-    public ValueTask WaitForSpaceAsync(StorageFullException full)
+    public ValueTask WaitForSpaceAsync(StorageFullException diskFullError)
     {
-        ReportShortage(full.Message);
+        ReportShortage(diskFullError.Message);
         requestCheckpoint();
         _isWaitingForSpace = true;
-        return host.ApplyThreads.PauseAsync(CheckInterval, host.Time, _stopping.Token);
+        return host.ApplyThreads.PauseAsync(CheckInterval, host.Clock, _stopCancellation.Token);
     }
 
     public void Checkpoint() => machine.Checkpoint();
@@ -72,7 +72,7 @@ internal sealed class DiskSpaceGuardedMachine(
     /// <summary>Stops waiting for space. From now on, a batch that finds the disk full fails.</summary>
     public void Dispose()
     {
-        _stopping.Cancel();
+        _stopCancellation.Cancel();
         lock (_gate)
             _timer?.Dispose();
     }
@@ -81,7 +81,7 @@ internal sealed class DiskSpaceGuardedMachine(
     {
         Volatile.Write(ref _isReclaimQueued, 0);
         machine.MakeRoom();
-        if (_isLow)
+        if (_isLowOnSpace)
             CheckSpace();
         requestCheckpoint();
     }
@@ -97,16 +97,16 @@ internal sealed class DiskSpaceGuardedMachine(
         lock (_gate)
         {
             _timer?.Dispose();
-            _timer = IsStopping ? null : host.Time.CreateTimer(
+            _timer = IsStopping ? null : host.Clock.CreateTimer(
                 static state => ((DiskSpaceGuardedMachine)state!).ReclaimDiskSpace(), this, CheckInterval, Timeout.InfiniteTimeSpan);
         }
     }
 
     private void ReportShortage(string? reason)
     {
-        if (_isLow == reason is not null)
+        if (_isLowOnSpace == reason is not null)
             return;
-        _isLow = reason is not null;
+        _isLowOnSpace = reason is not null;
         host.ReportSpaceShortage(reason);
     }
 }

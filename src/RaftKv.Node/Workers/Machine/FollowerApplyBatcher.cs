@@ -21,8 +21,8 @@ internal sealed class FollowerApplyBatcher : IDisposable
 
     private static readonly TimeSpan BurstGapMax = DelayMax / 4;
 
-    private readonly TimeProvider _time;
-    private readonly IApplyHints? _machine;
+    private readonly TimeProvider _clock;
+    private readonly IApplyHints? _applyHints;
     private readonly Action _scheduleApply;
     private readonly ITimer _timer;
 
@@ -32,18 +32,18 @@ internal sealed class FollowerApplyBatcher : IDisposable
     // Owned by the loop.
     private long? _queuedAt;
     private long? _stateLastReadAt;
-    private long _bytes;
+    private long _batchBytes;
     private bool _isNewBatch;
     private bool _mayDelay;
 
     /// <summary>Creates the delay for a group's apply queue.</summary>
-    /// <param name="time">The clock.</param>
+    /// <param name="clock">The clock.</param>
     /// <param name="machine">Null for a state machine that may be in use at any time. Its entries are never delayed.</param>
     /// <param name="scheduleApply">Schedules the queue when the delay ends.</param>
-    public FollowerApplyBatcher(TimeProvider time, IApplyHints? machine, Action scheduleApply)
+    public FollowerApplyBatcher(TimeProvider clock, IApplyHints? machine, Action scheduleApply)
     {
-        (_time, _machine, _scheduleApply) = (time, machine, scheduleApply);
-        _timer = time.CreateTimer(static delay => ((FollowerApplyBatcher)delay!).Flush(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        (_clock, _applyHints, _scheduleApply) = (clock, machine, scheduleApply);
+        _timer = clock.CreateTimer(static delay => ((FollowerApplyBatcher)delay!).Flush(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Records entries that the loop has queued. The loop then calls <see cref="TryClaimDueBatch"/>.</summary>
@@ -53,21 +53,21 @@ internal sealed class FollowerApplyBatcher : IDisposable
     {
         if (needsThread)
         {
-            (_isNewBatch, _bytes) = (true, 0);
+            (_isNewBatch, _batchBytes) = (true, 0);
             Volatile.Write(ref _isDelayed, 1);
         }
-        long now = _time.GetTimestamp();
-        if (_machine?.TakeObserved() != false)
+        long now = _clock.GetTimestamp();
+        if (_applyHints?.TakeObserved() != false)
             _stateLastReadAt = now;
         _mayDelay = !IsWithin(_stateLastReadAt, NoDelayAfterReadPeriod, now) && IsWithin(_queuedAt, BurstGapMax, now);
-        (_queuedAt, _bytes) = (now, _bytes + bytes);
+        (_queuedAt, _batchBytes) = (now, _batchBytes + bytes);
     }
 
     /// <summary>Whether the queued entries are due. If so, the caller must schedule the queue. The loop calls it after each round.</summary>
     /// <param name="isAwaited">Whether the member itself needs them applied.</param>
     public bool TryClaimDueBatch(bool isAwaited)
     {
-        bool isDue = isAwaited || !_mayDelay || _bytes >= BatchBytesMax;
+        bool isDue = isAwaited || !_mayDelay || _batchBytes >= BatchBytesMax;
         if (_isNewBatch && !isDue)
             _timer.Change(DelayMax, Timeout.InfiniteTimeSpan);
         _isNewBatch = false;
@@ -83,5 +83,6 @@ internal sealed class FollowerApplyBatcher : IDisposable
 
     public void Dispose() => _timer.Dispose();
 
-    private bool IsWithin(long? since, TimeSpan duration, long now) => since is { } at && _time.GetElapsedTime(at, now) < duration;
+    private bool IsWithin(long? since, TimeSpan duration, long now) =>
+        since is { } startTimestamp && _clock.GetElapsedTime(startTimestamp, now) < duration;
 }

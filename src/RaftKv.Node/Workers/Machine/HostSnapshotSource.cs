@@ -8,7 +8,9 @@ namespace RaftKv.Node.Workers;
 internal sealed class HostSnapshotSource(Executor threads, Func<GroupId, IHostedGroup?> findGroup) : ISnapshotSource
 {
     public Task<ISnapshotReader?> OpenAsync(GroupId group, LogPosition atLeast) =>
-        findGroup(group) is { } found ? threads.RunAsync(() => found.OpenSnapshotAsync(atLeast)) : Task.FromResult<ISnapshotReader?>(null);
+        findGroup(group) is { } hostedGroup
+            ? threads.RunAsync(() => hostedGroup.OpenSnapshotAsync(atLeast))
+            : Task.FromResult<ISnapshotReader?>(null);
 
     public ISnapshotReader? Open(GroupId group, LogPosition atLeast) => OpenAsync(group, atLeast).GetAwaiter().GetResult();
 }

@@ -12,55 +12,55 @@ internal sealed class IncomingSnapshotManager
 {
     private readonly ISnapshotMachine _machine;
     private readonly Action<Exception> _onError;
-    private readonly WorkQueue<Fetch> _newFetches;
+    private readonly WorkQueue<IncomingSnapshotFetch> _newFetches;
 
     // Held during every call to the state machine. The loop never takes it.
     private readonly Lock _machineLock = new();
-    private volatile Fetch? _current;
-    private (Fetch Fetch, IMachineReceiver Receiver)? _openReceiver;
+    private volatile IncomingSnapshotFetch? _currentFetch;
+    private (IncomingSnapshotFetch Fetch, IMachineReceiver Receiver)? _openReceiver;
 
     public IncomingSnapshotManager(ISnapshotMachine machine, Executor threads, Action<Exception> onError)
     {
         (_machine, _onError) = (machine, onError);
-        _newFetches = new WorkQueue<Fetch>(threads, fetches => Prepare(fetches[^1]), onError);
+        _newFetches = new WorkQueue<IncomingSnapshotFetch>(threads, fetches => Prepare(fetches[^1]), onError);
     }
 
     /// <summary>Abandons the current fetch, and returns the receiver of a new one. Does not call the state machine.</summary>
     public IMachineReceiver Begin()
     {
-        Fetch fetch = _current = new Fetch(this);
+        IncomingSnapshotFetch fetch = _currentFetch = new IncomingSnapshotFetch(this);
         _newFetches.Add(fetch);
         return fetch;
     }
 
     /// <summary>Installs the snapshot of the current fetch.</summary>
-    public void Install() => _current!.Install();
+    public void Install() => _currentFetch!.Install();
 
     /// <summary>Waits for the call in flight, and disposes of the receiver.</summary>
     public async Task StopAsync()
     {
-        _current = null;
+        _currentFetch = null;
         await _newFetches.StopAsync().ConfigureAwait(true);
         lock (_machineLock)
-            Close();
+            CloseReceiver();
     }
 
     // Frees the files of the abandoned fetch, even if the new one never receives anything.
-    private void Prepare(Fetch fetch)
+    private void Prepare(IncomingSnapshotFetch fetch)
     {
         lock (_machineLock)
             TryOpen(fetch);
     }
 
-    private IMachineReceiver? TryOpen(Fetch fetch)
+    private IMachineReceiver? TryOpen(IncomingSnapshotFetch fetch)
     {
-        if (_current != fetch)
+        if (_currentFetch != fetch)
             return null;
         try
         {
             if (_openReceiver?.Fetch != fetch)
             {
-                Close();
+                CloseReceiver();
                 _openReceiver = (fetch, _machine.BeginReceive());
             }
             return _openReceiver!.Value.Receiver;
@@ -72,14 +72,14 @@ internal sealed class IncomingSnapshotManager
         }
     }
 
-    private void Close()
+    private void CloseReceiver()
     {
         IMachineReceiver? receiver = _openReceiver?.Receiver;
         _openReceiver = null;
         receiver?.Dispose();
     }
 
-    private sealed class Fetch(IncomingSnapshotManager owner) : IMachineReceiver
+    private sealed class IncomingSnapshotFetch(IncomingSnapshotManager owner) : IMachineReceiver
     {
         private IMachineReceiver Receiver => owner.TryOpen(this) ?? throw new OperationCanceledException("the fetch was cancelled");
 

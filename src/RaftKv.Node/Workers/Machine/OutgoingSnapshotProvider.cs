@@ -17,25 +17,25 @@ internal sealed class OutgoingSnapshotProvider(
 
     private readonly Lock _lock = new();
     private readonly List<OutgoingSnapshotReader> _openSnapshots = [];
-    private readonly TaskCompletionSource<ISnapshotReader?> _stopping = new();
+    private readonly TaskCompletionSource<ISnapshotReader?> _stopSignal = new();
 
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
     /// <remarks>A queue that has stopped drops its work, so the stop ends the wait too.</remarks>
     public async Task<ISnapshotReader?> OpenAsync(LogPosition minimumPosition) =>
-        await (await Task.WhenAny(OpenAndAdmitAsync(minimumPosition), _stopping.Task).ConfigureAwait(true)).ConfigureAwait(true);
+        await (await Task.WhenAny(OpenAndAdmitAsync(minimumPosition), _stopSignal.Task).ConfigureAwait(true)).ConfigureAwait(true);
 
     /// <summary>Cancels all transfers, and waits until their snapshots are disposed of. The apply queue must have stopped.</summary>
     public async Task StopAsync()
     {
-        _stopping.SetResult(null);
+        _stopSignal.SetResult(null);
         if (_backgroundOpenQueue is not null)
             await _backgroundOpenQueue.StopAsync().ConfigureAwait(true);
-        OutgoingSnapshotReader[] open;
+        OutgoingSnapshotReader[] openSnapshots;
         lock (_lock)
-            open = [.. _openSnapshots];
-        foreach (OutgoingSnapshotReader snapshot in open)
+            openSnapshots = [.. _openSnapshots];
+        foreach (OutgoingSnapshotReader snapshot in openSnapshots)
             snapshot.Cancel("the group has stopped on the sender");
-        await Task.WhenAll(open.Select(static snapshot => snapshot.Disposed)).ConfigureAwait(true);
+        await Task.WhenAll(openSnapshots.Select(static snapshot => snapshot.WhenDisposed)).ConfigureAwait(true);
     }
 
     private async Task<ISnapshotReader?> OpenAndAdmitAsync(LogPosition minimumPosition)
@@ -50,28 +50,28 @@ internal sealed class OutgoingSnapshotProvider(
         if (snapshot is null)
             return null;
         post(snapshot);
-        return await snapshot.Admitted.ConfigureAwait(true);
+        return await snapshot.WhenAdmitted.ConfigureAwait(true);
     }
 
     private Task<OutgoingSnapshotReader?> TryOpenAsync(LogPosition minimumPosition)
     {
-        TaskCompletionSource<OutgoingSnapshotReader?> opened = new();
+        TaskCompletionSource<OutgoingSnapshotReader?> openCompletion = new();
         if (_backgroundOpenQueue is not null)
             _backgroundOpenQueue.Add(Open);
         else
             queue.RunBetweenBatches(Open);
-        return opened.Task;
+        return openCompletion.Task;
 
         void Open()
         {
             try
             {
-                opened.SetResult(publisher.Status.StopReason is null ? TryOpen(minimumPosition) : null);
+                openCompletion.SetResult(publisher.Status.StopReason is null ? TryOpen(minimumPosition) : null);
             }
             catch (Exception e)
             {
                 // Only the requesting member is affected. If the state machine is broken, its next batch fails too.
-                opened.SetException(e);
+                openCompletion.SetException(e);
             }
         }
     }
@@ -81,22 +81,22 @@ internal sealed class OutgoingSnapshotProvider(
     {
         IMachineSnapshot snapshot =
             machine is IStoreStateMachine store ? store.OpenSnapshot(publisher.Status.ActiveFormat.Machine) : machine.OpenSnapshot();
-        OutgoingSnapshotReader? served = null;
+        OutgoingSnapshotReader? snapshotReader = null;
         try
         {
             if (snapshot.Position.Index < minimumPosition.Index)
                 return null;
-            served = new OutgoingSnapshotReader(snapshot, host, post, onError);
+            snapshotReader = new OutgoingSnapshotReader(snapshot, host, post, onError);
             lock (_lock)
             {
-                _openSnapshots.RemoveAll(static open => open.Disposed.IsCompleted);
-                _openSnapshots.Add(served);
+                _openSnapshots.RemoveAll(static open => open.WhenDisposed.IsCompleted);
+                _openSnapshots.Add(snapshotReader);
             }
-            return served;
+            return snapshotReader;
         }
         finally
         {
-            if (served is null)
+            if (snapshotReader is null)
                 snapshot.Dispose();
         }
     }

@@ -12,8 +12,8 @@ namespace RaftKv.Node.Workers;
 internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServices host, Action<NodeInput> post, Action<Exception> onError)
     : StateOpenedInput(snapshot.Position), ISnapshotReader, IVerifiableSnapshot
 {
-    private readonly TaskCompletionSource<ISnapshotReader?> _admitted = new();
-    private readonly TaskCompletionSource _disposed = new();
+    private readonly TaskCompletionSource<ISnapshotReader?> _admissionCompletion = new();
+    private readonly TaskCompletionSource _disposeCompletion = new();
     private readonly long? _length = snapshot.Length;
     private SnapshotDescription? _description;
     private volatile string? _cancelReason;
@@ -24,10 +24,10 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
     private int _refCount = 1;
 
     /// <summary>Completes with this snapshot, or with null if the log no longer reaches back to it.</summary>
-    public Task<ISnapshotReader?> Admitted => _admitted.Task;
+    public Task<ISnapshotReader?> WhenAdmitted => _admissionCompletion.Task;
 
     /// <summary>Completes when the state machine's snapshot has been disposed of.</summary>
-    public Task Disposed => _disposed.Task;
+    public Task WhenDisposed => _disposeCompletion.Task;
 
     public SnapshotDescription Description => _description!;
 
@@ -86,13 +86,13 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
             Configuration = configuration,
             Length = _length,
         };
-        _admitted.SetResult(this);
+        _admissionCompletion.SetResult(this);
     }
 
     protected internal override void Refuse()
     {
         TryClose();
-        _admitted.SetResult(null);
+        _admissionCompletion.SetResult(null);
     }
 
     private bool TryAddRef()
@@ -130,6 +130,6 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
         {
             onError(e);
         }
-        _disposed.SetResult();
+        _disposeCompletion.SetResult();
     }
 }

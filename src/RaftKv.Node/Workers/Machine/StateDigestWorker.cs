@@ -12,7 +12,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class StateDigestWorker
 {
     private readonly IAttestedMachine _machine;
-    private readonly Action<NodeInput> _post;
+    private readonly Action<NodeInput> _postInput;
     private readonly WorkQueue<bool> _jobs;
     private readonly Lock _lock = new();
     private OpenedSlice? _queuedSlice;
@@ -23,15 +23,15 @@ internal sealed class StateDigestWorker
     public StateDigestWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> post, Action<Exception> onError)
     {
         _machine = machine;
-        _post = post;
+        _postInput = post;
         _jobs = new WorkQueue<bool>(host.CheckpointThreads, _ => ComputeDigest(), onError);
     }
 
     /// <summary>Opens a slice as of an entry. Called between two batches.</summary>
     public void OpenSlice(LogPosition position, ReadOnlyMemory<byte> sliceStart, int format)
     {
-        OpenedSlice opened = new(position, sliceStart, _machine.OpenSlice(sliceStart, format), _snapshotInstallCount);
-        Interlocked.Exchange(ref _queuedSlice, opened)?.Slice.Dispose();
+        OpenedSlice openedSlice = new(position, sliceStart, _machine.OpenSlice(sliceStart, format), _snapshotInstallCount);
+        Interlocked.Exchange(ref _queuedSlice, openedSlice)?.Slice.Dispose();
         _jobs.Add(true);
     }
 
@@ -52,26 +52,26 @@ internal sealed class StateDigestWorker
 
     private void ComputeDigest()
     {
-        if (Interlocked.Exchange(ref _queuedSlice, null) is not { } opened)
+        if (Interlocked.Exchange(ref _queuedSlice, null) is not { } openedSlice)
             return;
-        using IMachineSlice slice = opened.Slice;
-        AttestedInput attested = Attest(opened);
+        using IMachineSlice slice = openedSlice.Slice;
+        AttestedInput digestResult = DigestSlice(openedSlice);
         lock (_lock)
         {
-            if (opened.InstallCountAtOpen == _snapshotInstallCount)
-                _post(attested);
+            if (openedSlice.InstallCountAtOpen == _snapshotInstallCount)
+                _postInput(digestResult);
         }
     }
 
-    private static AttestedInput Attest(OpenedSlice opened)
+    private static AttestedInput DigestSlice(OpenedSlice openedSlice)
     {
         try
         {
-            return new AttestedInput(opened.Position, opened.SliceStart, opened.Slice.Compute());
+            return new AttestedInput(openedSlice.Position, openedSlice.SliceStart, openedSlice.Slice.Compute());
         }
         catch (StorageCorruptException damage)
         {
-            return new AttestedInput(opened.Position, opened.SliceStart, null, damage.Message);
+            return new AttestedInput(openedSlice.Position, openedSlice.SliceStart, null, damage.Message);
         }
     }
 

@@ -14,7 +14,7 @@ internal sealed class StateMachineRunner
     private readonly IStateMachine _machine;
     private readonly ILogSink _log;
     private readonly StatusPublisher _publisher;
-    private readonly Action<NodeInput> _post;
+    private readonly Action<NodeInput> _postInput;
     private readonly StateDigestWorker? _digestWorker;
     private readonly ApplyQueue _queue;
     private readonly OutgoingSnapshotProvider? _snapshotProvider;
@@ -31,17 +31,17 @@ internal sealed class StateMachineRunner
         IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusPublisher publisher, CommitLatencyTracker timer,
         Action<NodeInput> post)
     {
-        (_machine, _log, _publisher, _post) = (machine, log, publisher, post);
-        _digestWorker = machine is IAttestedMachine attested ? new StateDigestWorker(host, attested, post, Fail) : null;
-        DiskSpace = machine is ISpaceAwareMachine spaceAwareMachine
+        (_machine, _log, _publisher, _postInput) = (machine, log, publisher, post);
+        _digestWorker = machine is IAttestedMachine attestedMachine ? new StateDigestWorker(host, attestedMachine, post, Fail) : null;
+        DiskSpaceGuard = machine is ISpaceAwareMachine spaceAwareMachine
             ? new DiskSpaceGuardedMachine(spaceAwareMachine, host, work => _queue!.RunBetweenBatches(work), () => _queue!.RequestCheckpoint())
             : null;
-        IStateMachine wrappedMachine = options.Probe?.Intercept(DiskSpace ?? machine) ?? DiskSpace ?? machine;
+        IStateMachine wrappedMachine = options.TestHooks?.Intercept(DiskSpaceGuard ?? machine) ?? DiskSpaceGuard ?? machine;
         Applier = new CommandApplier(
             wrappedMachine, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _digestWorker is { } digestWorker
                 ? digestWorker.OpenSlice
                 : null);
-        _queue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpace, timer, post, FailMachine) { IsRepairable = IsRepairable };
+        _queue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpaceGuard, timer, post, FailMachine) { IsRepairable = IsRepairable };
         _snapshotProvider = machine is ISnapshotMachine snapshotMachine
             ? new OutgoingSnapshotProvider(snapshotMachine, host, _queue, publisher, post, Fail)
             : null;
@@ -72,21 +72,21 @@ internal sealed class StateMachineRunner
     public IApplySink Sink => _queue;
 
     /// <summary>Manages disk space, or null if the state machine is not space-aware.</summary>
-    public DiskSpaceGuardedMachine? DiskSpace { get; }
+    public DiskSpaceGuardedMachine? DiskSpaceGuard { get; }
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>
     public int ApplyQueueLength => _queue.QueueLength;
 
     /// <inheritdoc cref="ApplyQueue.BeginApply"/>
-    public IInlinableWorkItem? BeginApply(bool isAwaited) => _queue.BeginApply(isAwaited, hasSpace: DiskSpace is not { IsLow: true });
+    public IInlinableWorkItem? BeginApply(bool isAwaited) => _queue.BeginApply(isAwaited, hasSpace: DiskSpaceGuard is not { IsLowOnSpace: true });
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     public void ReclaimDiskSpace()
     {
-        if (DiskSpace is null)
+        if (DiskSpaceGuard is null)
             _queue.RequestCheckpoint();
         else
-            DiskSpace.ReclaimDiskSpace();
+            DiskSpaceGuard.ReclaimDiskSpace();
     }
 
     /// <inheritdoc cref="IHostedGroup.TryRequestCheckpoint"/>
@@ -102,13 +102,13 @@ internal sealed class StateMachineRunner
     public Task CheckpointAsync() => _queue.CheckpointAsync();
 
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
-    public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) =>
-        _snapshotProvider?.OpenAsync(atLeast) ?? Task.FromResult<ISnapshotReader?>(null);
+    public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition) =>
+        _snapshotProvider?.OpenAsync(minimumPosition) ?? Task.FromResult<ISnapshotReader?>(null);
 
     /// <summary>Stops all workers. They run the state machine's code, so one may throw; the rest are still stopped.</summary>
     public async Task StopAsync()
     {
-        DiskSpace?.Dispose();
+        DiskSpaceGuard?.Dispose();
         try
         {
             await _queue.StopAsync().ConfigureAwait(true);
@@ -123,7 +123,7 @@ internal sealed class StateMachineRunner
         }
     }
 
-    private void Fail(Exception error) => _post(new FaultInput(StopReasons.From(error)));
+    private void Fail(Exception error) => _postInput(new FaultInput(StopReasons.From(error)));
 
     // The driver finds the damage with its next tick, and rebuilds the state.
     private bool IsRepairable(Exception error) => error.GetBaseException() is StorageCorruptException && Damage is not null

@@ -33,33 +33,34 @@ internal sealed class ClusterConflictReporter(
     private static readonly TimeSpan ConflictExpiry = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<(string Finding, bool IsProbed, bool IsIntact), (long CreatedAt, string Report)> _reports = [];
-    private volatile ConflictReport? _last;
+    private readonly Dictionary<(string Finding, bool IsProbed, bool IsIntact), (long CreatedAt, string Report)> _reportCache = [];
+    private volatile ConflictReport? _lastConflict;
 
     /// <summary>The report of an ongoing conflict, or null.</summary>
-    public string? CurrentConflict => _last is { } last && time.GetElapsedTime(last.SeenAt) < ConflictExpiry ? last.Report : null;
+    public string? CurrentConflict =>
+        _lastConflict is { } lastConflict && time.GetElapsedTime(lastConflict.SeenAt) < ConflictExpiry ? lastConflict.Report : null;
 
     /// <summary>The age and revision of this member's data.</summary>
     public MemberDataSummary? LocalDataSummary => getLocalDataSummary();
 
     /// <summary>Reports a second cluster that a handshake has revealed, and returns the full report.</summary>
     /// <param name="member">The member of the other cluster.</param>
-    /// <param name="finding">The evidence.</param>
+    /// <param name="mismatchText">The evidence.</param>
     /// <param name="other">The age and revision of that member's data, or null if its build does not send them.</param>
-    public string ReportClusterMismatch(NodeId member, string finding, MemberDataSummary? other)
+    public string ReportClusterMismatch(NodeId member, string mismatchText, MemberDataSummary? other)
     {
         if (LocalDataSummary is not { } summary)
-            return finding;
-        string report = FormatComparison(finding, Describe($"member {self}", summary), Describe($"member {member}", other));
-        return Publish((finding, IsProbed: false, IsIntact: other is not null), report, NodeLog.ClustersMet);
+            return mismatchText;
+        string report = FormatComparison(mismatchText, Describe($"member {self}", summary), Describe($"member {member}", other));
+        return Publish((mismatchText, IsProbed: false, IsIntact: other is not null), report, NodeLog.ClustersMet);
     }
 
     /// <inheritdoc cref="IPeerFinderHost.ReportClusterMismatch"/>
     public void ReportClusterMismatch(PeerReport first, PeerReport other)
     {
-        string finding = IdentityConflictDetector.DescribeClusterMismatch(
+        string mismatchText = IdentityConflictDetector.DescribeClusterMismatch(
             clusterId, (first.Node, first.ClusterIdentity), (other.Node, other.ClusterIdentity));
-        Publish((finding, IsProbed: true, IsIntact: true), FormatComparison(finding, Describe(first), Describe(other)), NodeLog.Conflict);
+        Publish((mismatchText, IsProbed: true, IsIntact: true), FormatComparison(mismatchText, Describe(first), Describe(other)), NodeLog.Conflict);
     }
 
     /// <summary>Reports that another process uses this member's ID.</summary>
@@ -72,18 +73,19 @@ internal sealed class ClusterConflictReporter(
         wasFoundByProbe ? NodeLog.Conflict : NodeLog.SameNodeId);
 
     // The members are sorted, so that both sides report the same text.
-    private static string FormatComparison(string finding, params string[] members) =>
-        $"{finding}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {Advice}";
+    private static string FormatComparison(string mismatchText, params string[] members) =>
+        $"{mismatchText}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {Advice}";
 
     private string Publish((string Finding, bool IsProbed, bool IsIntact) key, string report, Action<ILogger, NodeId, string> log)
     {
         lock (_lock)
         {
-            if (_reports.TryGetValue(key, out (long CreatedAt, string Report) known) && time.GetElapsedTime(known.CreatedAt) < ReportCacheDuration)
-                return MarkSeen(known.Report);
-            if (_reports.Count >= CachedReportsMax)
-                _reports.Clear();
-            _reports[key] = (time.GetTimestamp(), report);
+            if (_reportCache.TryGetValue(key, out (long CreatedAt, string Report) cachedReport)
+                && time.GetElapsedTime(cachedReport.CreatedAt) < ReportCacheDuration)
+                return MarkSeen(cachedReport.Report);
+            if (_reportCache.Count >= CachedReportsMax)
+                _reportCache.Clear();
+            _reportCache[key] = (time.GetTimestamp(), report);
         }
         // Update the status first, so that a caller that reacts to the log entry finds the conflict there.
         MarkSeen(report);
@@ -91,7 +93,7 @@ internal sealed class ClusterConflictReporter(
         return report;
     }
 
-    private string MarkSeen(string report) => (_last = new ConflictReport(report, time.GetTimestamp())).Report;
+    private string MarkSeen(string report) => (_lastConflict = new ConflictReport(report, time.GetTimestamp())).Report;
 
     private string Describe(PeerReport node) => Describe(
         $"{PeerFormatter.FormatMember(node.Node, node.Address)} ({node.ClusterIdentity:x16})",
@@ -99,14 +101,14 @@ internal sealed class ClusterConflictReporter(
 
     private string Describe(string member, MemberDataSummary? summary)
     {
-        if (summary is not { } reported)
+        if (summary is not { } dataSummary)
             return $"{member} does not report its age and revision";
         string description = string.Create(
-            CultureInfo.InvariantCulture, $"{member} is at {(reported.IsRevision ? "revision" : "entry")} {reported.RevisionOrIndex}");
-        if (reported.CreatedAtUnixSeconds <= 0 || reported.CreatedAtUnixSeconds > DateTimeOffset.MaxValue.ToUnixTimeSeconds())
+            CultureInfo.InvariantCulture, $"{member} is at {(dataSummary.IsRevision ? "revision" : "entry")} {dataSummary.RevisionOrIndex}");
+        if (dataSummary.CreatedAtUnixSeconds <= 0 || dataSummary.CreatedAtUnixSeconds > DateTimeOffset.MaxValue.ToUnixTimeSeconds())
             return description;
-        DateTimeOffset since = DateTimeOffset.FromUnixTimeSeconds(reported.CreatedAtUnixSeconds);
-        return string.Create(CultureInfo.InvariantCulture, $"{description} and {FormatAge(time.GetUtcNow() - since)} old (since {since:u})");
+        DateTimeOffset createdAt = DateTimeOffset.FromUnixTimeSeconds(dataSummary.CreatedAtUnixSeconds);
+        return string.Create(CultureInfo.InvariantCulture, $"{description} and {FormatAge(time.GetUtcNow() - createdAt)} old (since {createdAt:u})");
     }
 
     private static string FormatAge(TimeSpan age) => age switch

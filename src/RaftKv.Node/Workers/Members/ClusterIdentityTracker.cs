@@ -10,7 +10,7 @@ namespace RaftKv.Node.Workers;
 /// only if the configuration records it with the same incarnation, because an identity is generated only after all members are recorded
 /// (<see cref="RaftOptions.GroupIdentity"/>). A member without data may be new, or may have lost its disk.
 /// </remarks>
-internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long processInstanceId, ClusterConflictReporter? conflicts = null)
+internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long processInstanceId, ClusterConflictReporter? conflictReporter = null)
     : IClusterIdentityTracker
 {
     // Release 4ad1ca47 recognizes RefusalCode.HasCluster by these words, so they must not change.
@@ -41,29 +41,29 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     public Action OnIdentityChanged { private get; set; } = static () => { };
 
     /// <summary>Called when a new configuration takes effect in a group, committed or not.</summary>
-    public void OnConfigurationChanged(GroupId group, Configuration current)
+    public void OnConfigurationChanged(GroupId group, Configuration currentConfiguration)
     {
         lock (_lock)
         {
-            _groups[group] = _groups.GetValueOrDefault(group) with { CurrentConfiguration = current };
-            foreach (MemberIncarnation incarnation in current.Incarnations)
+            _groups[group] = _groups.GetValueOrDefault(group) with { CurrentConfiguration = currentConfiguration };
+            foreach (MemberIncarnation incarnation in currentConfiguration.Incarnations)
                 _incarnations.Add((group, incarnation));
         }
     }
 
     /// <summary>Called when a group's configuration is known to be committed.</summary>
     /// <param name="group">The group.</param>
-    /// <param name="committed">The configuration.</param>
+    /// <param name="committedConfiguration">The configuration.</param>
     /// <param name="incarnation">This member's incarnation in the group.</param>
-    public void OnConfigurationCommitted(GroupId group, Configuration committed, long incarnation)
+    public void OnConfigurationCommitted(GroupId group, Configuration committedConfiguration, long incarnation)
     {
-        LocalGroupInfo former;
+        LocalGroupInfo previousInfo;
         lock (_lock)
         {
-            former = _groups.GetValueOrDefault(group);
-            _groups[group] = former with { Identity = committed.Identity, Incarnation = incarnation };
+            previousInfo = _groups.GetValueOrDefault(group);
+            _groups[group] = previousInfo with { Identity = committedConfiguration.Identity, Incarnation = incarnation };
         }
-        if (former.Incarnation == 0 || former.Identity != committed.Identity)
+        if (previousInfo.Incarnation == 0 || previousInfo.Identity != committedConfiguration.Identity)
             OnIdentityChanged();
     }
 
@@ -95,7 +95,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     {
         lock (_lock)
         {
-            foreach (GroupId group in hasCluster ? _groups.Keys : identityInfo?.Groups.Select(reported => reported.Group) ?? [])
+            foreach (GroupId group in hasCluster ? _groups.Keys : identityInfo?.Groups.Select(reportedGroup => reportedGroup.Group) ?? [])
             {
                 // Only initial members need this, and only until they have committed data.
                 if (!_groups.TryGetValue(group, out LocalGroupInfo localGroup) || localGroup.Incarnation != 0 || !localGroup.HasMember(member))
@@ -125,21 +125,21 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
     }
 
-    public void ReportDuplicate(string details) => conflicts?.ReportDuplicate(details, wasFoundByProbe: false);
+    public void ReportDuplicate(string details) => conflictReporter?.ReportDuplicate(details, wasFoundByProbe: false);
 
     public MemberIdentityInfo IdentityInfoFor(NodeId to)
     {
         lock (_lock)
         {
-            GroupIdentityInfo[] summaryRows = conflicts?.LocalDataSummary is { } summary ? [summary.ToPseudoGroup()] : [];
+            GroupIdentityInfo[] summaryPseudoGroups = conflictReporter?.LocalDataSummary is { } summary ? [summary.ToPseudoGroup()] : [];
             GroupIdentityInfo[] groups =
             [
                 .. _groups.Where(pair => pair.Value.Incarnation != 0).OrderBy(pair => !pair.Value.HasMember(to)).Take(
-                    MemberIdentityInfo.GroupsMax - summaryRows.Length)
+                    MemberIdentityInfo.GroupsMax - summaryPseudoGroups.Length)
                     .Select(pair => new GroupIdentityInfo(pair.Key, pair.Value.Identity, pair.Value.Incarnation)),
             ];
             // Omit the history row if there are no groups, because a statement without rows means that the directory is empty.
-            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. summaryRows]);
+            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. summaryPseudoGroups]);
         }
     }
 
@@ -152,29 +152,29 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         {
             if (identityInfo.Groups.Count == 0)
                 return allowsEmptyNonMember || AcceptsEmptyMember(member) ? null : DescribeEmptyMember(member);
-            foreach (GroupIdentityInfo reported in identityInfo.Groups)
+            foreach (GroupIdentityInfo reportedGroup in identityInfo.Groups)
             {
-                if (!_groups.TryGetValue(reported.Group, out LocalGroupInfo localGroup) || localGroup.Identity == 0)
+                if (!_groups.TryGetValue(reportedGroup.Group, out LocalGroupInfo localGroup) || localGroup.Identity == 0)
                     continue;
                 // One shared identity proves that the directories belong to the same cluster, whatever happened to other groups.
-                if (reported.Identity == localGroup.Identity)
+                if (reportedGroup.Identity == localGroup.Identity)
                     return null;
-                if (IdentityConflictDetector.AreDifferentClusters(reported.Identity, localGroup.Identity))
+                if (IdentityConflictDetector.AreDifferentClusters(reportedGroup.Identity, localGroup.Identity))
                     mismatch ??= IdentityConflictDetector.DescribeClusterMismatch(
-                        clusterId, (member, reported.Identity), (self, localGroup.Identity));
-                else if (!IsKnownIncarnation(localGroup, member, reported))
-                    mismatch ??= DescribeUnknownHistory(member, reported.Group);
+                        clusterId, (member, reportedGroup.Identity), (self, localGroup.Identity));
+                else if (!IsKnownIncarnation(localGroup, member, reportedGroup))
+                    mismatch ??= DescribeUnknownHistory(member, reportedGroup.Group);
             }
         }
-        return mismatch is null || conflicts is null
+        return mismatch is null || conflictReporter is null
             ? mismatch
-            : conflicts.ReportClusterMismatch(member, mismatch, MemberDataSummary.Of(identityInfo));
+            : conflictReporter.ReportClusterMismatch(member, mismatch, MemberDataSummary.Of(identityInfo));
     }
 
     // Also accepts a member that is being added, which is recorded without an incarnation.
-    private bool IsKnownIncarnation(LocalGroupInfo localGroup, NodeId member, GroupIdentityInfo reported) =>
+    private bool IsKnownIncarnation(LocalGroupInfo localGroup, NodeId member, GroupIdentityInfo reportedGroup) =>
         (localGroup.HasMember(member) && localGroup.CurrentConfiguration!.IncarnationOf(member) == 0)
-        || _incarnations.Contains((reported.Group, new MemberIncarnation(member, reported.Incarnation)));
+        || _incarnations.Contains((reportedGroup.Group, new MemberIncarnation(member, reportedGroup.Incarnation)));
 
     // Until an identity exists, any empty member is accepted: a late initial member cannot be distinguished from a member of another cluster.
     private bool AcceptsEmptyMember(NodeId member)

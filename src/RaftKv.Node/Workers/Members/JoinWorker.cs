@@ -35,7 +35,7 @@ internal sealed class JoinWorker(
             {
                 LogRefusal(reply.Response?.Reason ?? reply.Reason);
                 (_leader, _address) = (NodeId.None, options.JoinThrough!);
-                await InterruptibleDelay.WaitAsync(_backoff.Next(), host.Time, stopping).ConfigureAwait(true);
+                await InterruptibleDelay.WaitAsync(_backoff.NextDelay(), host.Clock, stopping).ConfigureAwait(true);
             }
         }
     }
@@ -43,9 +43,9 @@ internal sealed class JoinWorker(
     private async Task<MembershipCallResult> RequestJoinAsync(CancellationToken stopping)
     {
         // The leader responds within its own request timeout, which may be longer than this node's.
-        using CancellationTokenSource timeout = new(2 * options.RequestTimeout, host.Time);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
-        return await ((TcpTransport)transport).RequestMembershipAsync(_leader, _address, _request, linked.Token).ConfigureAwait(true);
+        using CancellationTokenSource timeout = new(2 * options.RequestTimeout, host.Clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        return await ((TcpTransport)transport).RequestMembershipAsync(_leader, _address, _request, linkedCancellation.Token).ConfigureAwait(true);
     }
 
     // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.

@@ -13,27 +13,27 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
     public async Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
     {
         using CancellationTokenSource deadline = new(options.RequestTimeout, time);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
         Backoff backoff = Backoff.ForPeerReconnects((ulong)Scheduler.Of(time).NextRandom());
         bool mayHaveChanged = false;
         LogIndex previousConfigurationIndex = group.Status.Raft.ConfigurationIndex;
         while (true)
         {
-            RaftKvException? failure = await TryChangeAsync(change, linked.Token).InPlace();
+            RaftKvException? failure = await TryChangeAsync(change, linkedCancellation.Token).InPlace();
             if (failure is null)
             {
-                await WaitUntilVisibleAsync(change, previousConfigurationIndex, linked.Token).InPlace();
+                await WaitUntilVisibleAsync(change, previousConfigurationIndex, linkedCancellation.Token).InPlace();
                 return;
             }
             cancellationToken.ThrowIfCancellationRequested();
             // Changes are idempotent, so a retry is safe. It is needed because a leader that removes itself often stops before it responds.
             mayHaveChanged |= failure.Outcome == WriteOutcome.Unknown;
             if (mayHaveChanged && failure.Outcome != WriteOutcome.Unknown)
-                failure = Failure(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
+                failure = CreateError(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
             bool isTransient = failure.Error is RaftKvError.NotLeader or RaftKvError.Timeout;
             if (!isTransient || deadline.IsCancellationRequested || transport is not TcpTransport)
                 throw failure;
-            await InterruptibleDelay.WaitAsync(backoff.Next(), time, linked.Token).InPlace();
+            await InterruptibleDelay.WaitAsync(backoff.NextDelay(), time, linkedCancellation.Token).InPlace();
             cancellationToken.ThrowIfCancellationRequested();
             if (deadline.IsCancellationRequested)
                 throw failure;
@@ -45,10 +45,10 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
     private async Task WaitUntilVisibleAsync(MembershipChange change, LogIndex previousConfigurationIndex, CancellationToken token)
     {
         using CancellationTokenSource timeout = new(options.ElectionTicks * options.TickInterval, time);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
         try
         {
-            await group.Publisher.WaitUntilAsync(IsVisible, linked.Token).InPlace();
+            await group.Publisher.WaitUntilAsync(IsVisible, linkedCancellation.Token).InPlace();
         }
         catch (OperationCanceledException)
         {
@@ -72,7 +72,7 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
         catch (OperationCanceledException)
         {
             string message = change.IsLeadershipTransfer ? "Leadership was not transferred" : "The membership was not changed";
-            return Failure(RaftKvError.Timeout, $"{message} before the deadline.", WriteOutcome.Unknown, null);
+            return CreateError(RaftKvError.Timeout, $"{message} before the deadline.", WriteOutcome.Unknown, null);
         }
         catch (RaftKvException e)
         {
@@ -95,19 +95,20 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
             if (change.IsLeadershipTransfer && reply.WasSent)
                 message += " A leader of an older release transfers leadership only on a direct request, or when it is restarted.";
             return reply.WasSent
-                ? Failure(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
-                : Failure(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);
+                ? CreateError(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
+                : CreateError(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);
         }
         NodeId? leaderHint = response.Leader == NodeId.None ? null : response.Leader;
         return response.Status switch
         {
             MembershipResponseStatus.Done => null,
-            MembershipResponseStatus.NotLeader => Failure(RaftKvError.NotLeader, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipResponseStatus.Refused => Failure(RaftKvError.MembershipRefused, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipResponseStatus.Unhealthy => Failure(RaftKvError.UnhealthyCluster, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipResponseStatus.LearnerNotReady => Failure(RaftKvError.LearnerNotReady, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipResponseStatus.NotDone => Failure(RaftKvError.Timeout, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            _ => Failure(RaftKvError.Timeout, response.Reason, WriteOutcome.Unknown, leaderHint),
+            MembershipResponseStatus.NotLeader => CreateError(RaftKvError.NotLeader, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.Refused => CreateError(RaftKvError.MembershipRefused, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.Unhealthy => CreateError(RaftKvError.UnhealthyCluster, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.LearnerNotReady => CreateError(
+                RaftKvError.LearnerNotReady, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.NotDone => CreateError(RaftKvError.Timeout, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            _ => CreateError(RaftKvError.Timeout, response.Reason, WriteOutcome.Unknown, leaderHint),
         };
     }
 
@@ -116,6 +117,6 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
             ? address
             : options.Members.GetValueOrDefault(leader);
 
-    private static RaftKvException Failure(RaftKvError error, string message, WriteOutcome outcome, NodeId? leader) =>
+    private static RaftKvException CreateError(RaftKvError error, string message, WriteOutcome outcome, NodeId? leader) =>
         new(message, outcome, leader) { Error = error };
 }

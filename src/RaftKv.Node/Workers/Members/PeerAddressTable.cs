@@ -23,12 +23,12 @@ internal sealed class PeerAddressTable
     {
         if (!_addresses.TryGetValue(node, out List<RefCountedAddress>? addresses))
             _addresses.Add(node, addresses = []);
-        RefCountedAddress? known = addresses.Find(entry => entry.Address.Equals(address));
-        if (known is null)
+        RefCountedAddress? existingEntry = addresses.Find(entry => entry.Address.Equals(address));
+        if (existingEntry is null)
             addresses.Add(new RefCountedAddress(address) { GroupCount = 1 });
         else
-            known.GroupCount++;
-        return known is null;
+            existingEntry.GroupCount++;
+        return existingEntry is null;
     }
 
     /// <summary>Undoes one call to <see cref="Add"/>.</summary>
@@ -43,10 +43,10 @@ internal sealed class PeerAddressTable
         int index = addresses.FindIndex(entry => entry.Address.Equals(address));
         if (--addresses[index].GroupCount > 0)
             return false;
-        bool wasCurrent = index == addresses.Count - 1;
+        bool wasCurrentAddress = index == addresses.Count - 1;
         addresses.RemoveAt(index);
         if (addresses.Count > 0)
-            return wasCurrent;
+            return wasCurrentAddress;
         _addresses.Remove(node);
         removedAddress = address;
         return true;

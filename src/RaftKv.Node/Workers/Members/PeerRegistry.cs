@@ -10,14 +10,14 @@ namespace RaftKv.Node.Workers;
 /// A non-member that connects may be the leader of a newer configuration, or a removed member with an older one. Both need a response. So does a
 /// departing member, because a departing leader counts the acknowledgements of its own removal. Such guests stay until newer guests evict them.
 /// </remarks>
-internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> configured)
+internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> configuredPeers)
 {
     // A sender with many node IDs can evict only guests, never members.
     private const int NonMembersMax = 16;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<GroupId, Configuration> _groups = [];
-    private readonly PeerAddressTable _members = new();
+    private readonly Dictionary<GroupId, Configuration> _configurationByGroup = [];
+    private readonly PeerAddressTable _memberAddresses = new();
     private readonly LinkedList<KeyValuePair<NodeId, EndPoint>> _nonMembers = [];
     private ITransport? _transport;
 
@@ -37,17 +37,17 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         lock (_lock)
         {
             // On a host with many groups, most have the same members, so adding a group usually leaves the peers unchanged.
-            bool hasChanged = _groups.Count == 0;
+            bool hasChanged = _configurationByGroup.Count == 0;
             foreach (NodeId member in configuration.Members())
             {
-                if (AddressOf(configuration, member) is not { } address || !_members.Add(member, address))
+                if (AddressOf(configuration, member) is not { } address || !_memberAddresses.Add(member, address))
                     continue;
                 hasChanged = true;
                 RemoveNonMember(member);
             }
-            if (_groups.TryGetValue(group, out Configuration? former))
-                hasChanged |= RemoveMembers(former);
-            _groups[group] = configuration;
+            if (_configurationByGroup.TryGetValue(group, out Configuration? previousConfiguration))
+                hasChanged |= RemoveMembers(previousConfiguration);
+            _configurationByGroup[group] = configuration;
             if (hasChanged)
                 UpdateTransport();
         }
@@ -58,10 +58,10 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     {
         lock (_lock)
         {
-            if (!_groups.Remove(group, out Configuration? former))
+            if (!_configurationByGroup.Remove(group, out Configuration? previousConfiguration))
                 return;
-            bool hasChanged = RemoveMembers(former);
-            if (hasChanged || _groups.Count == 0)
+            bool hasChanged = RemoveMembers(previousConfiguration);
+            if (hasChanged || _configurationByGroup.Count == 0)
                 UpdateTransport();
         }
     }
@@ -71,7 +71,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     {
         lock (_lock)
         {
-            if (node == self || _members.Contains(node))
+            if (node == self || _memberAddresses.Contains(node))
                 return;
             AddNonMember(node, address);
             UpdateTransport();
@@ -86,7 +86,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         {
             if (AddressOf(configuration, member) is not { } address)
                 continue;
-            hasChanged |= _members.Remove(member, address, out EndPoint? removedAddress);
+            hasChanged |= _memberAddresses.Remove(member, address, out EndPoint? removedAddress);
             if (removedAddress is not null)
                 AddNonMember(member, removedAddress);
         }
@@ -96,7 +96,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     private EndPoint? AddressOf(Configuration configuration, NodeId member) =>
         MemberEndPoint.TryParse(configuration.AddressOf(member) ?? "", out EndPoint? address)
             ? address
-            : configured.GetValueOrDefault(member);
+            : configuredPeers.GetValueOrDefault(member);
 
     private void AddNonMember(NodeId node, EndPoint address)
     {
@@ -122,7 +122,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     {
         if (_transport is null)
             return;
-        Dictionary<NodeId, EndPoint> peers = _groups.Count == 0 ? configured.ToDictionary() : _members.ToDictionary();
+        Dictionary<NodeId, EndPoint> peers = _configurationByGroup.Count == 0 ? configuredPeers.ToDictionary() : _memberAddresses.ToDictionary();
         foreach ((NodeId node, EndPoint address) in _nonMembers)
             peers[node] = address;
         _transport.UpdatePeers(peers);

@@ -9,46 +9,46 @@ namespace RaftKv.Node.Workers;
 internal sealed class ReadTask : ReadInput
 {
     private readonly RequestCompletionSource<bool> _completion;
-    private AdaptiveRequestLimiter _limit = null!;
+    private AdaptiveRequestLimiter _limiter = null!;
     private NodeMetrics _metrics = null!;
     private long _startTimestamp;
 
     /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
-    public ReadTask() => _completion = new RequestCompletionSource<bool>(Release);
+    public ReadTask() => _completion = new RequestCompletionSource<bool>(ReturnToPool);
 
     public ValueTask Task => _completion.VoidTask;
 
     /// <summary>Begins a read.</summary>
-    /// <param name="limit">The limit that is released when the read ends.</param>
+    /// <param name="limiter">The limit that is released when the read ends.</param>
     /// <param name="metrics">Records the outcome and the latency.</param>
-    public static ReadTask Begin(AdaptiveRequestLimiter limit, NodeMetrics metrics)
+    public static ReadTask Begin(AdaptiveRequestLimiter limiter, NodeMetrics metrics)
     {
-        ReadTask read = SharedPool<ReadTask>.Rent();
-        read.Reset();
-        (read._limit, read._metrics, read._startTimestamp) = (limit, metrics, metrics.GetStartTimestamp());
-        return read;
+        ReadTask readRequest = SharedPool<ReadTask>.Rent();
+        readRequest.Reset();
+        (readRequest._limiter, readRequest._metrics, readRequest._startTimestamp) = (limiter, metrics, metrics.GetStartTimestamp());
+        return readRequest;
     }
 
     /// <summary>Lets a token cancel the wait.</summary>
-    public void CancelWith(CancellationToken token) => _completion.RegisterCancellation(token);
+    public void RegisterCancellation(CancellationToken token) => _completion.RegisterCancellation(token);
 
     protected internal override void Succeed()
     {
-        _limit.Leave(0);
+        _limiter.Leave(0);
         _metrics.RecordRead("confirmed", _startTimestamp);
         _completion.Succeed(true);
     }
 
     protected internal override void Fail(RaftKvException reason)
     {
-        _limit.Leave(0);
+        _limiter.Leave(0);
         _metrics.RecordRead("failed", _startTimestamp);
         _completion.Fail(reason);
     }
 
-    private void Release()
+    private void ReturnToPool()
     {
-        (_limit, _metrics) = (null!, null!);
+        (_limiter, _metrics) = (null!, null!);
         SharedPool<ReadTask>.Return(this);
     }
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class LeaderChangeTracker
 {
     private readonly Lock _lock = new();
-    private TaskCompletionSource _nextChange = new();
+    private TaskCompletionSource _nextChangeSignal = new();
     private LeaderChange _lastChange = new() { Leader = null, Term = default, Reason = LeaderChangeReason.Started };
 
     // The cause, derived from the events since the last leader change.
@@ -25,18 +25,18 @@ internal sealed class LeaderChangeTracker
     }
 
     /// <summary>Returns the newest change as soon as it differs from the one that the caller knows.</summary>
-    public async Task<LeaderChange> WaitForChangeAsync(LeaderChange? known, CancellationToken cancellationToken)
+    public async Task<LeaderChange> WaitForChangeAsync(LeaderChange? lastSeenChange, CancellationToken cancellationToken)
     {
         while (true)
         {
-            Task next;
+            Task nextChangeTask;
             lock (_lock)
             {
-                if (_lastChange != known)
+                if (_lastChange != lastSeenChange)
                     return _lastChange;
-                next = _nextChange.Task;
+                nextChangeTask = _nextChangeSignal.Task;
             }
-            await next.WaitAsync(cancellationToken).InPlace();
+            await nextChangeTask.WaitAsync(cancellationToken).InPlace();
         }
     }
 
@@ -48,10 +48,10 @@ internal sealed class LeaderChangeTracker
             case DiskStuck:
                 _isDiskStuck = true;
                 break;
-            case RoleChanged role:
-                _cause = CauseOf(role) ?? _cause;
+            case RoleChanged roleChange:
+                _cause = CauseOf(roleChange) ?? _cause;
                 _isDiskStuck = false;
-                _term = role.Term;
+                _term = roleChange.Term;
                 break;
             case LeaderChanged leader:
                 Publish(leader);
@@ -65,28 +65,28 @@ internal sealed class LeaderChangeTracker
     /// <summary>Publishes the final change, after the member has stopped.</summary>
     public void OnStopped() => Publish(new LeaderChange { Leader = null, Term = LastChange.Term, Reason = LeaderChangeReason.MemberStopped });
 
-    private LeaderChangeReason? CauseOf(RoleChanged role)
+    private LeaderChangeReason? CauseOf(RoleChanged roleChange)
     {
-        if (role.Previous == Role.Leader)
+        if (roleChange.Previous == Role.Leader)
         {
             return _isDiskStuck ? LeaderChangeReason.DiskStuck
-                : role.Term > _term ? LeaderChangeReason.HandedOver : LeaderChangeReason.QuorumLost;
+                : roleChange.Term > _term ? LeaderChangeReason.HandedOver : LeaderChangeReason.QuorumLost;
         }
-        return role.Current == Role.PreCandidate && LastChange.Leader is not null ? LeaderChangeReason.LeaderSilent : null;
+        return roleChange.Current == Role.PreCandidate && LastChange.Leader is not null ? LeaderChangeReason.LeaderSilent : null;
     }
 
     private void Publish(LeaderChanged changed)
     {
-        LeaderChange last = LastChange;
-        bool isLost = changed.Leader == NodeId.None;
+        LeaderChange previousChange = LastChange;
+        bool isLeaderLost = changed.Leader == NodeId.None;
         // A follower that cannot campaign loses its leader without a role change, so no earlier event has set the cause.
-        if (isLost && changed.Term == last.Term)
+        if (isLeaderLost && changed.Term == previousChange.Term)
             _cause ??= LeaderChangeReason.LeaderSilent;
         // Keep the cause of the loss until there is a new leader.
-        LeaderChangeReason reason = _cause ?? (last.Leader is null ? last.Reason : LeaderChangeReason.HandedOver);
-        if (!isLost)
+        LeaderChangeReason reason = _cause ?? (previousChange.Leader is null ? previousChange.Reason : LeaderChangeReason.HandedOver);
+        if (!isLeaderLost)
             _cause = null;
-        Publish(new LeaderChange { Leader = isLost ? null : changed.Leader, Term = changed.Term, Reason = reason });
+        Publish(new LeaderChange { Leader = isLeaderLost ? null : changed.Leader, Term = changed.Term, Reason = reason });
     }
 
     private void Publish(LeaderChange change)
@@ -94,7 +94,7 @@ internal sealed class LeaderChangeTracker
         TaskCompletionSource signal;
         lock (_lock)
         {
-            (signal, _nextChange) = (_nextChange, new TaskCompletionSource());
+            (signal, _nextChangeSignal) = (_nextChangeSignal, new TaskCompletionSource());
             _lastChange = change;
         }
         signal.SetResult();

@@ -10,35 +10,35 @@ namespace RaftKv.Node.Workers;
 /// <summary>A node's externally visible state: its latest status, its leader, and how it stopped. Written by the loop.</summary>
 internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeId self, GroupId group) : INodeObserver
 {
-    private readonly TaskCompletionSource<RaftKvException?> _stopped = new();
+    private readonly TaskCompletionSource<RaftKvException?> _stopCompletion = new();
     private readonly Lock _lock = new();
-    private TaskCompletionSource<NodeId> _leaderKnown = new();
+    private TaskCompletionSource<NodeId> _leaderKnownSignal = new();
     private RaftNodeStatus? _status;
-    private TaskCompletionSource? _nextPublish;
+    private TaskCompletionSource? _nextPublishSignal;
 
     /// <summary>The leader changes and their reasons.</summary>
     public LeaderChangeTracker LeaderTracker { get; } = new();
 
     /// <summary>Whether the membership has changed since the last published status. Read only by the loop.</summary>
-    public bool IsOutdated { get; private set; }
+    public bool IsStatusOutdated { get; private set; }
 
     public RaftNodeStatus Status => Volatile.Read(ref _status)!;
 
-    public Task<RaftKvException?> Stopped => _stopped.Task;
+    public Task<RaftKvException?> Stopped => _stopCompletion.Task;
 
     public void Publish(RaftNodeStatus status)
     {
-        IsOutdated = false;
+        IsStatusOutdated = false;
         Volatile.Write(ref _status, status);
         NodeId leader = status.Raft.Leader;
         lock (_lock)
         {
-            if (_leaderKnown.Task.IsCompletedSuccessfully && _leaderKnown.Task.Result != leader)
-                _leaderKnown = new TaskCompletionSource<NodeId>();
+            if (_leaderKnownSignal.Task.IsCompletedSuccessfully && _leaderKnownSignal.Task.Result != leader)
+                _leaderKnownSignal = new TaskCompletionSource<NodeId>();
             if (leader != NodeId.None)
-                _leaderKnown.TrySetResult(leader);
+                _leaderKnownSignal.TrySetResult(leader);
         }
-        Interlocked.Exchange(ref _nextPublish, null)?.SetResult();
+        Interlocked.Exchange(ref _nextPublishSignal, null)?.SetResult();
     }
 
     /// <summary>Completes when the published status satisfies a condition, immediately if it already does.</summary>
@@ -47,23 +47,23 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         while (true)
         {
             TaskCompletionSource newSignal = new();
-            Task next = (Interlocked.CompareExchange(ref _nextPublish, newSignal, null) ?? newSignal).Task;
+            Task nextPublishTask = (Interlocked.CompareExchange(ref _nextPublishSignal, newSignal, null) ?? newSignal).Task;
             // Check after subscribing, so that a status published in between is not missed.
             if (condition(Status))
                 return;
-            await next.WaitAsync(cancellationToken).InPlace();
+            await nextPublishTask.WaitAsync(cancellationToken).InPlace();
         }
     }
 
     public async Task<NodeId> WaitForLeaderAsync(
         TimeSpan timeout, TimeProvider time, Func<string> outages, CancellationToken cancellationToken)
     {
-        Task<NodeId> known;
+        Task<NodeId> leaderKnownTask;
         lock (_lock)
-            known = _leaderKnown.Task;
+            leaderKnownTask = _leaderKnownSignal.Task;
         try
         {
-            return await known.WaitAsync(timeout, time, cancellationToken).InPlace();
+            return await leaderKnownTask.WaitAsync(timeout, time, cancellationToken).InPlace();
         }
         catch (TimeoutException)
         {
@@ -77,20 +77,20 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     public string ExplainNoLeader(string outages) => $"{Status.StallReason} {outages}".Trim();
 
     /// <summary>Called when the node has stopped and released all resources.</summary>
-    public void OnShutdownCompleted(RaftKvException reason) => _stopped.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
+    public void OnShutdownCompleted(RaftKvException reason) => _stopCompletion.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
 
     void INodeObserver.Happened(RaftEvent happening)
     {
         LeaderTracker.OnEvent(happening);
         switch (happening)
         {
-            case RoleChanged role:
-                if (role.Current == Role.Candidate)
+            case RoleChanged roleChange:
+                if (roleChange.Current == Role.Candidate)
                     metrics.RecordElection();
-                NodeLog.RoleChanged(logger, self, group, role.Current, role.Term);
+                NodeLog.RoleChanged(logger, self, group, roleChange.Current, roleChange.Term);
                 break;
             case ConfigurationChanged changed:
-                IsOutdated = true;
+                IsStatusOutdated = true;
                 NodeLog.MembersChanged(logger, self, group, changed.Index, changed.Configuration.ToString());
                 break;
             case DiskStuck:
@@ -173,11 +173,11 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     }
 
     /// <summary>Counts entries that a log repair has restored.</summary>
-    public void OnEntriesRepaired(int entries) => metrics.RecordRepairedEntries(entries);
+    public void OnEntriesRepaired(int entryCount) => metrics.RecordRepairedEntries(entryCount);
 
     /// <summary>Logs that the damaged log was discarded.</summary>
-    public void OnLogDiscarded(string lost, IReadOnlyList<string> copies) =>
-        NodeLog.LogGivenUp(logger, self, group, lost, copies.Count > 0 ? string.Join(", ", copies) : "none");
+    public void OnLogDiscarded(string lossDescription, IReadOnlyList<string> copies) =>
+        NodeLog.LogGivenUp(logger, self, group, lossDescription, copies.Count > 0 ? string.Join(", ", copies) : "none");
 
     void INodeObserver.Stopped(RaftKvException reason)
     {
@@ -190,10 +190,10 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         LeaderTracker.OnStopped();
         lock (_lock)
         {
-            if (!_leaderKnown.TrySetException(reason))
-                _leaderKnown = new TaskCompletionSource<NodeId>();
-            _leaderKnown.TrySetException(reason);
-            _ = _leaderKnown.Task.Exception;
+            if (!_leaderKnownSignal.TrySetException(reason))
+                _leaderKnownSignal = new TaskCompletionSource<NodeId>();
+            _leaderKnownSignal.TrySetException(reason);
+            _ = _leaderKnownSignal.Task.Exception;
         }
     }
 

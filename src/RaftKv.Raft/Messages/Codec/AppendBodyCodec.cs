@@ -34,9 +34,9 @@ internal static class AppendBodyCodec
     public static int MeasurePayloads(RaftWireReader reader, int count, int bytesMax)
     {
         int bytes = 0;
-        for (int i = 0; i < count && !reader.Failed; i++)
+        for (int i = 0; i < count && !reader.HasFailed; i++)
         {
-            int length = reader.Skip();
+            int length = reader.SkipBytes();
             if (bytes + length > bytesMax)
                 break;
             bytes += length;
@@ -48,8 +48,8 @@ internal static class AppendBodyCodec
 
     public static AppendRequest Read(MessageHeader header, ref RaftWireReader reader)
     {
-        LogPosition previous = reader.ReadPosition();
-        LogIndex commit = new(reader.ReadInt64());
+        LogPosition previousPosition = reader.ReadPosition();
+        LogIndex commitIndex = new(reader.ReadInt64());
         Entry[] entries = new Entry[reader.ReadCount(EntryBytesMin)];
         PayloadAllocator allocator = new();
         for (int i = 0; i < entries.Length; i++)
@@ -57,8 +57,8 @@ internal static class AppendBodyCodec
         return new AppendRequest
         {
             Header = header,
-            Previous = previous,
-            Commit = commit,
+            Previous = previousPosition,
+            Commit = commitIndex,
             Entries = entries,
         };
     }

@@ -21,7 +21,7 @@ internal static class MessageBodyCodec
         ReadIndexResponse => sizeof(long) + sizeof(long) + sizeof(long),
         TransferRequest => sizeof(long),
         TimeoutNow => 0,
-        SnapshotOffer m => SnapshotBodyCodec.Measure(m),
+        SnapshotOffer offer => SnapshotBodyCodec.Measure(offer),
         SnapshotReport => sizeof(byte) + sizeof(long),
         AppendRequest append => AppendBodyCodec.Measure(append),
         ProposeRequest propose => ProposeBodyCodec.Measure(propose),
@@ -33,62 +33,62 @@ internal static class MessageBodyCodec
     {
         switch (message)
         {
-            case PreVoteRequest m:
-                writer.WritePosition(m.Last);
+            case PreVoteRequest typedMessage:
+                writer.WritePosition(typedMessage.Last);
                 break;
-            case PreVoteResponse m:
-                writer.WriteBool(m.Granted);
+            case PreVoteResponse typedMessage:
+                writer.WriteBool(typedMessage.Granted);
                 break;
-            case VoteRequest m:
-                writer.WritePosition(m.Last);
-                writer.WriteBool(m.Transfer);
+            case VoteRequest typedMessage:
+                writer.WritePosition(typedMessage.Last);
+                writer.WriteBool(typedMessage.Transfer);
                 break;
-            case VoteResponse m:
-                writer.WriteBool(m.Granted);
+            case VoteResponse typedMessage:
+                writer.WriteBool(typedMessage.Granted);
                 break;
-            case AppendResponse m:
-                writer.WriteInt64(m.Match.Value);
+            case AppendResponse typedMessage:
+                writer.WriteInt64(typedMessage.Match.Value);
                 break;
-            case AppendRejection m:
-                writer.WriteInt64(m.Previous.Value);
-                writer.WritePosition(m.Hint);
+            case AppendRejection typedMessage:
+                writer.WriteInt64(typedMessage.Previous.Value);
+                writer.WritePosition(typedMessage.Hint);
                 break;
-            case Heartbeat m:
-                writer.WriteInt64(m.Commit.Value);
-                writer.WriteInt64(m.Round);
-                writer.WriteBool(m.Quiesce);
+            case Heartbeat typedMessage:
+                writer.WriteInt64(typedMessage.Commit.Value);
+                writer.WriteInt64(typedMessage.Round);
+                writer.WriteBool(typedMessage.Quiesce);
                 break;
-            case HeartbeatResponse m:
-                writer.WriteInt64(m.Round);
+            case HeartbeatResponse typedMessage:
+                writer.WriteInt64(typedMessage.Round);
                 break;
-            case ReadIndexRequest m:
-                writer.WriteInt64(m.Session);
-                writer.WriteInt64(m.Sequence);
+            case ReadIndexRequest typedMessage:
+                writer.WriteInt64(typedMessage.Session);
+                writer.WriteInt64(typedMessage.Sequence);
                 break;
-            case ReadIndexResponse m:
-                writer.WriteInt64(m.Session);
-                writer.WriteInt64(m.Sequence);
-                writer.WriteInt64(m.Index.Value);
+            case ReadIndexResponse typedMessage:
+                writer.WriteInt64(typedMessage.Session);
+                writer.WriteInt64(typedMessage.Sequence);
+                writer.WriteInt64(typedMessage.Index.Value);
                 break;
-            case TransferRequest m:
-                writer.WriteInt64(m.Target.Value);
+            case TransferRequest typedMessage:
+                writer.WriteInt64(typedMessage.Target.Value);
                 break;
             case TimeoutNow:
                 break;
-            case SnapshotOffer m:
-                SnapshotBodyCodec.Write(m, ref writer);
+            case SnapshotOffer typedMessage:
+                SnapshotBodyCodec.Write(typedMessage, ref writer);
                 break;
-            case SnapshotReport m:
-                SnapshotBodyCodec.Write(m, ref writer);
+            case SnapshotReport typedMessage:
+                SnapshotBodyCodec.Write(typedMessage, ref writer);
                 break;
-            case AppendRequest m:
-                AppendBodyCodec.Write(m, ref writer);
+            case AppendRequest typedMessage:
+                AppendBodyCodec.Write(typedMessage, ref writer);
                 break;
-            case ProposeRequest m:
-                ProposeBodyCodec.Write(m, ref writer);
+            case ProposeRequest typedMessage:
+                ProposeBodyCodec.Write(typedMessage, ref writer);
                 break;
-            case ProposeResponse m:
-                ProposeBodyCodec.Write(m, ref writer);
+            case ProposeResponse typedMessage:
+                ProposeBodyCodec.Write(typedMessage, ref writer);
                 break;
             default:
                 throw new UnreachableException();

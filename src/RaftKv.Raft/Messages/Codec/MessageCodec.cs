@@ -21,7 +21,7 @@ public static class MessageCodec
     public static int Measure(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
-        message.ThrowIfReturned();
+        message.ThrowIfReturnedToPool();
         return checked(HeaderBytes + MessageBodyCodec.Measure(message));
     }
 
@@ -41,7 +41,7 @@ public static class MessageCodec
         writer.WriteInt64(message.Term.Value);
         writer.WriteInt64(message.Incarnation);
         MessageBodyCodec.Write(message, ref writer);
-        if (writer.Written != length)
+        if (writer.BytesWritten != length)
             throw new UnreachableException("The encoded size of a message differs from its calculated size.");
         destination.Advance(length);
     }
@@ -68,10 +68,10 @@ public static class MessageCodec
             new NodeId(reader.ReadInt64()),
             new Term(reader.ReadInt64()),
             reader.ReadInt64());
-        Message? read = MessageBodyCodec.Read(kind, header, ref reader);
-        if (reader.Failed || read is null || !reader.IsAtEnd || !MessageValidator.IsWellFormed(read))
+        Message? decodedMessage = MessageBodyCodec.Read(kind, header, ref reader);
+        if (reader.HasFailed || decodedMessage is null || !reader.IsAtEnd || !MessageValidator.IsWellFormed(decodedMessage))
             return OperationStatus.InvalidData;
-        message = read;
+        message = decodedMessage;
         return OperationStatus.Done;
     }
 }

@@ -10,7 +10,7 @@ internal struct PayloadAllocator
     private const int SmallPayloadBytesMax = 512;
 
     private byte[]? _sharedBuffer;
-    private int _used;
+    private int _usedBytes;
 
     /// <summary>Copies the next length-prefixed payload into memory that the message owns.</summary>
     /// <param name="reader">A reader positioned at the payload's length.</param>
@@ -20,11 +20,11 @@ internal struct PayloadAllocator
         int length = reader.PeekLength();
         if (length is 0 or > SmallPayloadBytesMax || (entriesLeft == 1 && _sharedBuffer is null))
             return reader.ReadBytes();
-        if (_sharedBuffer is null || _used + length > _sharedBuffer.Length)
-            (_sharedBuffer, _used) = (new byte[AppendBodyCodec.MeasurePayloads(reader, entriesLeft, SharedBufferBytesMax)], 0);
-        Memory<byte> copy = _sharedBuffer.AsMemory(_used, length);
+        if (_sharedBuffer is null || _usedBytes + length > _sharedBuffer.Length)
+            (_sharedBuffer, _usedBytes) = (new byte[AppendBodyCodec.MeasurePayloads(reader, entriesLeft, SharedBufferBytesMax)], 0);
+        Memory<byte> copy = _sharedBuffer.AsMemory(_usedBytes, length);
         reader.ReadBytes(copy.Span);
-        _used += length;
+        _usedBytes += length;
         return copy;
     }
 }

@@ -43,21 +43,21 @@ internal static class ProposeBodyCodec
 
     public static ProposeRequest ReadRequest(MessageHeader header, ref RaftWireReader reader)
     {
-        long session = reader.ReadInt64();
+        long sessionId = reader.ReadInt64();
         Proposal[] proposals = new Proposal[reader.ReadCount(ProposalBytesMin)];
         for (int i = 0; i < proposals.Length; i++)
             proposals[i] = new Proposal(reader.ReadInt64(), reader.ReadBytes());
         return new ProposeRequest
         {
             Header = header,
-            Session = session,
+            Session = sessionId,
             Proposals = proposals,
         };
     }
 
     public static ProposeResponse ReadResponse(MessageHeader header, ref RaftWireReader reader)
     {
-        long session = reader.ReadInt64();
+        long sessionId = reader.ReadInt64();
         ProposalResult[] results = new ProposalResult[reader.ReadCount(ResultBytes)];
         for (int i = 0; i < results.Length; i++)
         {
@@ -67,7 +67,7 @@ internal static class ProposeBodyCodec
         return new ProposeResponse
         {
             Header = header,
-            Session = session,
+            Session = sessionId,
             Results = results,
         };
     }

@@ -3,24 +3,24 @@ using System.Buffers.Binary;
 namespace RaftKv.Raft.Messages;
 
 /// <summary>
-/// Reads fixed-width little-endian numbers and lengths. After a read past the end, <see cref="Failed"/> stays true and all reads return zero.
+/// Reads fixed-width little-endian numbers and lengths. After a read past the end, <see cref="HasFailed"/> stays true and all reads return zero.
 /// </summary>
 internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
 {
-    private ReadOnlySpan<byte> _rest = source;
+    private ReadOnlySpan<byte> _unreadBytes = source;
 
-    public bool Failed { get; private set; }
+    public bool HasFailed { get; private set; }
 
-    public readonly bool IsAtEnd => _rest.IsEmpty;
+    public readonly bool IsAtEnd => _unreadBytes.IsEmpty;
 
-    public readonly int Remaining => _rest.Length;
+    public readonly int RemainingLength => _unreadBytes.Length;
 
     public byte ReadByte() => Take(sizeof(byte)) is [byte value] ? value : (byte)0;
 
     public bool ReadBool()
     {
         byte value = ReadByte();
-        Failed |= value > 1;
+        HasFailed |= value > 1;
         return value == 1;
     }
 
@@ -28,9 +28,9 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
     {
         ReadOnlySpan<byte> bytes = Take(sizeof(int));
         int value = bytes.IsEmpty ? 0 : BinaryPrimitives.ReadInt32LittleEndian(bytes);
-        if (value >= 0 && (long)value * itemBytesMin <= _rest.Length)
+        if (value >= 0 && (long)value * itemBytesMin <= _unreadBytes.Length)
             return value;
-        Failed = true;
+        HasFailed = true;
         return 0;
     }
 
@@ -52,8 +52,8 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
     /// <summary>Returns the next length prefix without consuming it.</summary>
     public readonly int PeekLength()
     {
-        RaftWireReader ahead = this;
-        return ahead.ReadCount(1);
+        RaftWireReader peekReader = this;
+        return peekReader.ReadCount(1);
     }
 
     /// <summary>Copies length-prefixed bytes into a destination of exactly that length.</summary>
@@ -62,21 +62,21 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
         if (ReadCount(1) == destination.Length)
             Take(destination.Length).CopyTo(destination);
         else
-            Failed = true;
+            HasFailed = true;
     }
 
     /// <summary>Skips length-prefixed bytes, and returns their length.</summary>
-    public int Skip() => Take(ReadCount(1)).Length;
+    public int SkipBytes() => Take(ReadCount(1)).Length;
 
     private ReadOnlySpan<byte> Take(int length)
     {
-        if (Failed || _rest.Length < length)
+        if (HasFailed || _unreadBytes.Length < length)
         {
-            Failed = true;
+            HasFailed = true;
             return default;
         }
-        ReadOnlySpan<byte> taken = _rest[..length];
-        _rest = _rest[length..];
-        return taken;
+        ReadOnlySpan<byte> takenBytes = _unreadBytes[..length];
+        _unreadBytes = _unreadBytes[length..];
+        return takenBytes;
     }
 }

@@ -7,22 +7,22 @@ internal ref struct RaftWireWriter(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;
 
-    public int Written { get; private set; }
+    public int BytesWritten { get; private set; }
 
-    public void WriteByte(byte value) => _destination[Written++] = value;
+    public void WriteByte(byte value) => _destination[BytesWritten++] = value;
 
     public void WriteBool(bool value) => WriteByte(value ? (byte)1 : (byte)0);
 
     public void WriteCount(int value)
     {
-        BinaryPrimitives.WriteInt32LittleEndian(_destination[Written..], value);
-        Written += sizeof(int);
+        BinaryPrimitives.WriteInt32LittleEndian(_destination[BytesWritten..], value);
+        BytesWritten += sizeof(int);
     }
 
     public void WriteInt64(long value)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(_destination[Written..], value);
-        Written += sizeof(long);
+        BinaryPrimitives.WriteInt64LittleEndian(_destination[BytesWritten..], value);
+        BytesWritten += sizeof(long);
     }
 
     public void WritePosition(LogPosition position)
@@ -34,7 +34,7 @@ internal ref struct RaftWireWriter(Span<byte> destination)
     public void WriteBytes(ReadOnlySpan<byte> bytes)
     {
         WriteCount(bytes.Length);
-        bytes.CopyTo(_destination[Written..]);
-        Written += bytes.Length;
+        bytes.CopyTo(_destination[BytesWritten..]);
+        BytesWritten += bytes.Length;
     }
 }

@@ -23,13 +23,13 @@ internal static class SnapshotBodyCodec
     /// <summary>Reads an offer. Returns null if its configuration is invalid.</summary>
     public static SnapshotOffer? ReadOffer(MessageHeader header, ref RaftWireReader reader)
     {
-        LogPosition atLeast = reader.ReadPosition();
+        LogPosition requiredPosition = reader.ReadPosition();
         if (!ConfigurationCodec.TryDecode(reader.ReadBytes().Span, out Configuration configuration))
             return null;
         return new SnapshotOffer
         {
             Header = header,
-            AtLeast = atLeast,
+            AtLeast = requiredPosition,
             Configuration = configuration,
         };
     }

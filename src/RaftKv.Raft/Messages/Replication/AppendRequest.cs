@@ -8,8 +8,8 @@ namespace RaftKv.Raft.Messages;
 /// </summary>
 public sealed class AppendRequest : Message
 {
-    private LogPosition _previous;
-    private LogIndex _commit;
+    private LogPosition _previousPosition;
+    private LogIndex _commitIndex;
     private ReadOnlyMemory<Entry> _entries;
     private EntryChunk? _chunk;
 
@@ -26,19 +26,19 @@ public sealed class AppendRequest : Message
     }
 
     /// <summary>The position of the entry that precedes <see cref="Entries"/>.</summary>
-    public required LogPosition Previous { get => _previous; init => _previous = value; }
+    public required LogPosition Previous { get => _previousPosition; init => _previousPosition = value; }
 
     /// <summary>The leader's commit index.</summary>
-    public required LogIndex Commit { get => _commit; init => _commit = value; }
+    public required LogIndex Commit { get => _commitIndex; init => _commitIndex = value; }
 
     /// <summary>Consecutive entries after <see cref="Previous"/>.</summary>
     public ReadOnlyMemory<Entry> Entries { get => _entries; init => _entries = value; }
 
-    internal void SetBody(LogPosition previous, LogIndex commit, in EntrySlice slice)
+    internal void SetBody(LogPosition previousPosition, LogIndex commitIndex, in EntrySlice slice)
     {
         slice.Chunk?.Pin();
-        _previous = previous;
-        _commit = commit;
+        _previousPosition = previousPosition;
+        _commitIndex = commitIndex;
         _entries = slice.Entries;
         _chunk = slice.Chunk;
     }

@@ -5,7 +5,7 @@ namespace RaftKv.Raft.Messages;
 /// <summary>Acknowledges entries. It is sent only after they are durable, or a crash could lose a committed entry (Raft figure 2).</summary>
 public sealed class AppendResponse : Message
 {
-    private LogIndex _match;
+    private LogIndex _matchIndex;
 
     /// <summary>Creates a message to be filled by an object initializer.</summary>
     public AppendResponse()
@@ -20,7 +20,7 @@ public sealed class AppendResponse : Message
     }
 
     /// <summary>The log up to this entry equals the leader's and is durable.</summary>
-    public required LogIndex Match { get => _match; init => _match = value; }
+    public required LogIndex Match { get => _matchIndex; init => _matchIndex = value; }
 
-    internal void SetBody(LogIndex match) => _match = match;
+    internal void SetBody(LogIndex matchIndex) => _matchIndex = matchIndex;
 }

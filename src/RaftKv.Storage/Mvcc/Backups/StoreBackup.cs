@@ -13,20 +13,20 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 public sealed class StoreBackup : IDisposable
 {
-    private const int PagesPerReport = 1024;
+    private const int PagesPerProgressReport = 1024;
 
     private readonly TreeStore _store;
     private readonly MetaPage _meta;
     private readonly PageReader _reader;
     private readonly byte[] _metaArea = new byte[PageFile.MetaAreaBytes];
-    private bool _ended;
+    private bool _isDisposed;
 
     internal StoreBackup(TreeStore store)
     {
         _store = store;
         _reader = store.BeginBackup(out MetaPage meta);
         _meta = meta;
-        meta.Write(_metaArea.AsSpan((int)(meta.Sequence % 2) * MetaPage.SlotBytes));
+        meta.Write(_metaArea.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.SlotBytes));
         Length = Math.Max(store.File.OffsetOf(meta.PageCount), PageFile.MetaAreaBytes);
         Position = new StorePosition(meta.MetaFields[MvccMetaField.AppliedTerm], meta.MetaFields[MvccMetaField.AppliedIndex]);
         Revision = meta.MetaFields[MvccMetaField.Revision] + 1;
@@ -53,7 +53,7 @@ public sealed class StoreBackup : IDisposable
     /// <exception cref="StorageIoException">The device failed to read. You can retry.</exception>
     public void Read(long offset, Span<byte> destination)
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(offset, Length - destination.Length);
         if (offset < _metaArea.Length)
@@ -74,12 +74,12 @@ public sealed class StoreBackup : IDisposable
     /// <returns>One message for each defect.</returns>
     public IReadOnlyList<string> FindDefects(Action? progress)
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
         var checker = new TreeChecker(_store, _reader, _meta.PageCount)
         {
-            PageReached = reached =>
+            OnPageReached = reached =>
             {
-                if (reached % PagesPerReport == 0)
+                if (reached % PagesPerProgressReport == 0)
                     progress?.Invoke();
             },
         };
@@ -98,9 +98,9 @@ public sealed class StoreBackup : IDisposable
     /// <summary>Ends the backup.</summary>
     public void Dispose()
     {
-        if (_ended)
+        if (_isDisposed)
             return;
-        _ended = true;
+        _isDisposed = true;
         _store.EndRead(_reader);
     }
 }

@@ -9,7 +9,7 @@ internal sealed class StoreImporter(IStorageDirectory directory, long length = 0
 {
     private readonly byte[] _magic = new byte[DumpHeader.Magic.Length];
     private long _offset;
-    private DumpLoader? _dump;
+    private DumpLoader? _dumpLoader;
     private StoreRestore? _fileRestore;
 
     /// <exception cref="StorageCorruptException">The bytes are a damaged dump.</exception>
@@ -23,14 +23,14 @@ internal sealed class StoreImporter(IStorageDirectory directory, long length = 0
             if ((_offset += count) < _magic.Length)
                 return;
             if (DumpHeader.Magic.SequenceEqual(_magic))
-                _dump = new DumpLoader(directory, StoreRestore.TemporaryName, "the received store");
+                _dumpLoader = new DumpLoader(directory, StoreRestore.TemporaryName, "the received store");
             else
                 GetOrBeginFileRestore().Write(0, _magic);
         }
-        if (_dump is null)
+        if (_dumpLoader is null)
             GetOrBeginFileRestore().Write(_offset, bytes);
         else
-            _dump.Write(bytes);
+            _dumpLoader.Write(bytes);
         _offset += bytes.Length;
     }
 
@@ -38,19 +38,19 @@ internal sealed class StoreImporter(IStorageDirectory directory, long length = 0
     /// <exception cref="StorageCorruptException">The bytes are damaged or incomplete. The current store is unchanged.</exception>
     public StoreRestore Verify()
     {
-        if (_dump is null)
+        if (_dumpLoader is null)
         {
             GetOrBeginFileRestore().Verify();
             return GetOrBeginFileRestore();
         }
-        _dump.RequireEnd();
-        _dump.Complete();
+        _dumpLoader.ThrowIfIncomplete();
+        _dumpLoader.Complete();
         return StoreRestore.FromVerifiedFile(directory, StoreRestore.TemporaryName);
     }
 
     public void Dispose()
     {
-        _dump?.Dispose();
+        _dumpLoader?.Dispose();
         _fileRestore?.Dispose();
     }
 

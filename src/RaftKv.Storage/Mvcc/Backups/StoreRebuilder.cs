@@ -6,18 +6,18 @@ namespace RaftKv.Storage.Mvcc;
 internal static class StoreRebuilder
 {
     /// <summary>Writes the copy, and flushes it. Completing the result replaces the directory's store with the copy.</summary>
-    /// <param name="view">The state to copy.</param>
+    /// <param name="transaction">The state to copy.</param>
     /// <param name="directory">The directory for the copy.</param>
     /// <param name="temporaryName">The name of the copy's file. An existing file is replaced.</param>
     /// <param name="progress">Called after each 256 KiB of data. It may throw to cancel the copy. May be null.</param>
     /// <exception cref="StorageCorruptException">A page of the source is damaged.</exception>
-    public static StoreRestore Begin(MvccReadTransaction view, IStorageDirectory directory, string temporaryName, Action? progress = null)
+    public static StoreRestore Begin(MvccReadTransaction transaction, IStorageDirectory directory, string temporaryName, Action? progress = null)
     {
-        VersionReader versions = view.Versions;
-        DumpEntryScanner scan = new(versions);
+        VersionReader versions = transaction.Versions;
+        DumpEntryScanner scanner = new(versions);
         using StoreFileBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, versions.MetaFields));
-        for (DumpEntryScanner.Position? next = DumpEntryScanner.Start; next is not null; progress?.Invoke())
-            builder.Add(scan.Read(next, out next));
+        for (DumpEntryScanner.Position? nextPosition = DumpEntryScanner.Start; nextPosition is not null; progress?.Invoke())
+            builder.Add(scanner.Read(nextPosition, out nextPosition));
         builder.Complete();
         return StoreRestore.FromVerifiedFile(directory, temporaryName);
     }

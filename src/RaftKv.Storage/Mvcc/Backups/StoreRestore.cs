@@ -15,15 +15,15 @@ public sealed class StoreRestore : IDisposable
     private const int WriteBackBytes = 4 << 20;
 
     private readonly IStorageDirectory _directory;
-    private readonly string _name;
+    private readonly string _fileName;
     private IStorageFile? _file;
     private bool _isVerified;
-    private long _writtenBackEnd;
+    private long _writeBackOffset;
 
     private StoreRestore(IStorageDirectory directory, string name, IStorageFile? file)
     {
         _directory = directory;
-        _name = name;
+        _fileName = name;
         _file = file;
     }
 
@@ -57,32 +57,32 @@ public sealed class StoreRestore : IDisposable
     /// <summary>Writes a part of the copy. It is durable after the next <see cref="Flush"/>.</summary>
     public void Write(long offset, ReadOnlySpan<byte> piece)
     {
-        File().Write(offset, piece);
+        GetOpenFile().Write(offset, piece);
         // The disk works while the next parts arrive, so the final flush has little left to do.
         long end = offset + piece.Length;
-        if (end - _writtenBackEnd < WriteBackBytes)
+        if (end - _writeBackOffset < WriteBackBytes)
             return;
-        File().BeginWriteBack(_writtenBackEnd, end - _writtenBackEnd);
-        _writtenBackEnd = end;
+        GetOpenFile().BeginWriteBack(_writeBackOffset, end - _writeBackOffset);
+        _writeBackOffset = end;
     }
 
     /// <summary>Makes the parts written so far durable, so that an interrupted restore can resume after them.</summary>
-    public void Flush() => File().Flush();
+    public void Flush() => GetOpenFile().Flush();
 
     /// <summary>Flushes and verifies the copy, which can take long. The old store may still be open. Do not write more parts afterward.</summary>
     /// <exception cref="StorageCorruptException">The copy is damaged or incomplete; the old store is untouched.</exception>
     public void Verify()
     {
-        IStorageFile file = File();
+        IStorageFile file = GetOpenFile();
         file.Flush();
         file.Dispose();
         _file = null;
-        DumpFileConverter.ConvertToStoreInPlace(_directory, _name);
-        using (TreeStore copy = TreeStore.OpenExisting(_directory, _name, 1 << 20))
+        DumpFileConverter.ConvertToStoreInPlace(_directory, _fileName);
+        using (TreeStore copy = TreeStore.OpenExisting(_directory, _fileName, 1 << 20))
         {
             CheckReport report = new StoreIntegrityChecker(copy).Run();
             if (!report.IsClean)
-                throw new StorageCorruptException(_name, 0, $"the copy is damaged: {report.Defects[0]}");
+                throw new StorageCorruptException(_fileName, 0, $"the copy is damaged: {report.Defects[0]}");
         }
         _isVerified = true;
     }
@@ -93,7 +93,7 @@ public sealed class StoreRestore : IDisposable
     {
         if (!_isVerified)
             Verify();
-        TemporaryFile.Commit(_directory, _name, MvccStore.FileName, overwrite: true);
+        TemporaryFile.Commit(_directory, _fileName, MvccStore.FileName, overwrite: true);
     }
 
     /// <summary>Ends the restore without replacing the store. A later restore can resume from the flushed parts.</summary>
@@ -103,7 +103,7 @@ public sealed class StoreRestore : IDisposable
         _file = null;
     }
 
-    private IStorageFile File()
+    private IStorageFile GetOpenFile()
     {
         ObjectDisposedException.ThrowIf(_file is null, this);
         return _file;

@@ -16,12 +16,12 @@ public static class StoreInspector
     /// <exception cref="ArgumentException">The directory holds no store.</exception>
     public static StoreInspection Inspect(IStorageDirectory directory)
     {
-        using UncompressedStoreDirectory expanded = Expand(directory, onDamage: null);
-        using TreeStore store = TreeStore.OpenExisting(expanded.Files, MvccStore.FileName, CacheBytes);
+        using UncompressedStoreDirectory uncompressedDirectory = OpenUncompressed(directory, onDamage: null);
+        using TreeStore store = TreeStore.OpenExisting(uncompressedDirectory.Files, MvccStore.FileName, CacheBytes);
         MetaPage meta = store.LastCheckpoint;
         long[] metaFields = meta.MetaFields;
         return new StoreInspection(
-            meta.PageSizeBytes, meta.Sequence, metaFields[MvccMetaField.Revision] + 1, metaFields[MvccMetaField.CompactedRevision],
+            meta.PageSizeBytes, meta.CheckpointSequence, metaFields[MvccMetaField.Revision] + 1, metaFields[MvccMetaField.CompactedRevision],
             new StorePosition(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]), meta.Trees[MvccTreeId.Keys].Count,
             meta.Trees[MvccTreeId.History].Count + metaFields[MvccMetaField.EmbeddedVersionCount],
             store.File.OffsetOf(meta.PageCount), store.File.OffsetOf(store.FreeList.FreeCount));
@@ -38,14 +38,14 @@ public static class StoreInspector
     public static CheckReport Check(IStorageDirectory directory, Action<StoreProgress>? progress = null)
     {
         List<string> damageMessages = [];
-        using UncompressedStoreDirectory expanded = Expand(directory, (damage, _) => damageMessages.Add(damage.Message));
-        using TreeStore store = TreeStore.OpenExisting(expanded.Files, MvccStore.FileName, CacheBytes);
+        using UncompressedStoreDirectory uncompressedDirectory = OpenUncompressed(directory, (damage, _) => damageMessages.Add(damage.Message));
+        using TreeStore store = TreeStore.OpenExisting(uncompressedDirectory.Files, MvccStore.FileName, CacheBytes);
         CheckReport report = new StoreIntegrityChecker(store, progress).Run();
         return new CheckReport(
             [.. damageMessages.Take(TreeChecker.DefectsMax), .. report.Defects], report.PagesReachable, report.PagesFree, report.Pages);
     }
 
-    private static UncompressedStoreDirectory Expand(IStorageDirectory directory, Action<StorageCorruptException, int>? onDamage)
+    private static UncompressedStoreDirectory OpenUncompressed(IStorageDirectory directory, Action<StorageCorruptException, int>? onDamage)
     {
         ArgumentNullException.ThrowIfNull(directory);
         if (!directory.Exists(MvccStore.FileName))

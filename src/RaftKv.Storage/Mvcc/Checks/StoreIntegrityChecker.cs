@@ -6,33 +6,33 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Checks a store: verifies every page of the trees, and that each page of the file is either used once or free.</summary>
 internal sealed class StoreIntegrityChecker(TreeStore store, Action<StoreProgress>? progress = null)
 {
-    private const int PagesPerReport = 1024;
+    private const int PagesPerProgressReport = 1024;
 
 
     public CheckReport Run()
     {
-        PageReader reader = store.BeginCheck(out TreeState state, out PageBitmap free, out IReadOnlyList<uint> freeListPages);
+        PageReader reader = store.BeginCheck(out TreeState state, out PageBitmap freePages, out IReadOnlyList<uint> freeListPages);
         try
         {
-            var checker = new TreeChecker(store, reader, free.PageCount);
-            long pages = free.PageCount - store.File.FirstPage;
-            long used = pages - free.Count;
-            checker.PageReached = reached =>
+            var checker = new TreeChecker(store, reader, freePages.PageCount);
+            long pageCount = freePages.PageCount - store.File.FirstPage;
+            long usedPageCount = pageCount - freePages.Count;
+            checker.OnPageReached = reachedPageCount =>
             {
-                if (reached % PagesPerReport == 0)
-                    progress?.Invoke(new StoreProgress(reached, used));
+                if (reachedPageCount % PagesPerProgressReport == 0)
+                    progress?.Invoke(new StoreProgress(reachedPageCount, usedPageCount));
             };
             checker.Check(state.Trees);
             foreach (uint page in freeListPages)
                 checker.MarkReached(page, "the free list");
-            uint reached = checker.ReachedPages.Count;
-            for (uint page = store.File.FirstPage; page < free.PageCount && checker.Defects.Count < TreeChecker.DefectsMax; page++)
+            uint reachedPageCount = checker.ReachedPages.Count;
+            for (uint page = store.File.FirstPage; page < freePages.PageCount && checker.Defects.Count < TreeChecker.DefectsMax; page++)
             {
-                if (free[page] == checker.ReachedPages[page])
-                    checker.Report(free[page] ? $"page {page} is both free and in use" : $"page {page} is neither used nor free");
+                if (freePages[page] == checker.ReachedPages[page])
+                    checker.Report(freePages[page] ? $"page {page} is both free and in use" : $"page {page} is neither used nor free");
             }
-            progress?.Invoke(new StoreProgress(reached, used));
-            return new CheckReport(checker.Defects, reached, free.Count, pages);
+            progress?.Invoke(new StoreProgress(reachedPageCount, usedPageCount));
+            return new CheckReport(checker.Defects, reachedPageCount, freePages.Count, pageCount);
         }
         finally
         {

@@ -15,7 +15,7 @@ internal sealed class CompressedBlockReader(long offset)
     private const int UncompressedBytesMax = (1 << 30) + (1 << 20);
 
     private readonly ArrayBufferWriter<byte> _receivedBytes = new();
-    private byte[] _uncompressed = [];
+    private byte[] _uncompressedBuffer = [];
 
     /// <summary>Where the next block begins in the stream.</summary>
     public long Offset { get; private set; } = offset;
@@ -48,13 +48,13 @@ internal sealed class CompressedBlockReader(long offset)
             throw new InvalidDataException($"a block of {storedLength} bytes claims to hold {uncompressedLength} bytes");
         if (!TryBuffer(ref bytes, CompressedBlockWriter.HeaderBytes + storedLength))
             return false;
-        ReadOnlyMemory<byte> stored = _receivedBytes.WrittenMemory[CompressedBlockWriter.HeaderBytes..];
-        if (Crc32C.Compute(stored.Span) != checksum)
+        ReadOnlyMemory<byte> storedBytes = _receivedBytes.WrittenMemory[CompressedBlockWriter.HeaderBytes..];
+        if (Crc32C.Compute(storedBytes.Span) != checksum)
             throw new InvalidDataException("the checksum of a block does not match");
         if (isCompressed && !Lz4BlockCodec.Instance.TryDecompress(
-            stored.Span, ScratchBuffer.Reserve(ref _uncompressed, uncompressedLength).AsSpan(0, uncompressedLength)))
+            storedBytes.Span, ScratchBuffer.Reserve(ref _uncompressedBuffer, uncompressedLength).AsSpan(0, uncompressedLength)))
             throw new InvalidDataException("a block cannot be decompressed");
-        uncompressed = isCompressed ? _uncompressed.AsMemory(0, uncompressedLength) : stored;
+        uncompressed = isCompressed ? _uncompressedBuffer.AsMemory(0, uncompressedLength) : storedBytes;
         Offset += _receivedBytes.WrittenCount;
         _receivedBytes.ResetWrittenCount();
         return true;

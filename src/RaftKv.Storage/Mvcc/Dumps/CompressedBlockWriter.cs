@@ -16,7 +16,7 @@ internal sealed class CompressedBlockWriter
     public const int CompressionInputBytesMax = 16 << 20;
 
     // Data that shrinks by less than this fraction is not worth decompressing.
-    private const int SavingDivisor = 16;
+    private const int RequiredSavingsDivisor = 16;
 
     private const int SampleCount = 4;
     private const int SampleBytes = 4 << 10;
@@ -32,23 +32,23 @@ internal sealed class CompressedBlockWriter
     public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> uncompressed, long offset)
     {
         Span<byte> block = ScratchBuffer.Reserve(ref _block, HeaderBytes + uncompressed.Length);
-        Span<byte> stored = block.Slice(HeaderBytes, uncompressed.Length);
-        int compressedLength = uncompressed.Length <= CompressionInputBytesMax && LooksCompressible(uncompressed, stored)
-            ? Compress(uncompressed, stored)
+        Span<byte> storedBytes = block.Slice(HeaderBytes, uncompressed.Length);
+        int compressedLength = uncompressed.Length <= CompressionInputBytesMax && LooksCompressible(uncompressed, storedBytes)
+            ? Compress(uncompressed, storedBytes)
             : 0;
         if (compressedLength > 0)
-            stored = stored[..compressedLength];
+            storedBytes = storedBytes[..compressedLength];
         else
-            uncompressed.CopyTo(stored);
-        BinaryPrimitives.WriteInt32LittleEndian(block, stored.Length);
+            uncompressed.CopyTo(storedBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(block, storedBytes.Length);
         BinaryPrimitives.WriteInt32LittleEndian(block[4..], uncompressed.Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], Crc32C.Compute(stored));
+        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], Crc32C.Compute(storedBytes));
         BinaryPrimitives.WriteUInt32LittleEndian(block[12..], HeaderChecksum(block, offset));
-        return _block.AsMemory(0, HeaderBytes + stored.Length);
+        return _block.AsMemory(0, HeaderBytes + storedBytes.Length);
     }
 
     private static int Compress(ReadOnlySpan<byte> uncompressed, Span<byte> destination) =>
-        Lz4BlockCodec.Instance.Compress(uncompressed, destination[..(uncompressed.Length - 1 - uncompressed.Length / SavingDivisor)]);
+        Lz4BlockCodec.Instance.Compress(uncompressed, destination[..(uncompressed.Length - 1 - uncompressed.Length / RequiredSavingsDivisor)]);
 
     // Tries a few parts of a large block first. Keys between random values keep LZ4 from skipping ahead, so a futile attempt is slow.
     private static bool LooksCompressible(ReadOnlySpan<byte> uncompressed, Span<byte> scratch)

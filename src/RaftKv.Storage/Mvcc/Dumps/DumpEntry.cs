@@ -15,7 +15,7 @@ internal readonly ref struct DumpEntry
     // The tree, and the lengths of key, head and value.
     private const int HeaderBytes = 1 + 2 + 2 + 4;
 
-    public int Tree { get; private init; }
+    public int TreeId { get; private init; }
 
     public ReadOnlySpan<byte> Key { get; private init; }
 
@@ -25,11 +25,11 @@ internal readonly ref struct DumpEntry
 
     /// <summary>Appends an entry, and returns the space for its value, which the caller must fill before it appends another.</summary>
     public static Span<byte> Write(
-        ArrayBufferWriter<byte> entries, int tree, ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> valueHeader, int valueLength)
+        ArrayBufferWriter<byte> entries, int treeId, ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> valueHeader, int valueLength)
     {
         int valueOffset = HeaderBytes + key.Length + valueHeader.Length;
         Span<byte> entry = entries.GetSpan(valueOffset + valueLength);
-        entry[0] = (byte)tree;
+        entry[0] = (byte)treeId;
         BinaryPrimitives.WriteUInt16LittleEndian(entry[1..], (ushort)key.Length);
         BinaryPrimitives.WriteUInt16LittleEndian(entry[3..], (ushort)valueHeader.Length);
         BinaryPrimitives.WriteInt32LittleEndian(entry[5..], valueLength);
@@ -46,7 +46,7 @@ internal readonly ref struct DumpEntry
         ReadOnlySpan<byte> header = Take(ref source, HeaderBytes);
         return new DumpEntry
         {
-            Tree = header[0],
+            TreeId = header[0],
             Key = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[1..])),
             ValueHeader = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[3..])),
             Value = Take(ref source, BinaryPrimitives.ReadUInt32LittleEndian(header[5..])),
@@ -57,8 +57,8 @@ internal readonly ref struct DumpEntry
     {
         if (length > source.Length)
             throw new InvalidDataException("an entry extends past the end of its block");
-        ReadOnlySpan<byte> taken = source[..(int)length];
+        ReadOnlySpan<byte> takenBytes = source[..(int)length];
         source = source[(int)length..];
-        return taken;
+        return takenBytes;
     }
 }

@@ -10,8 +10,9 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal sealed class DumpEntryScanner(VersionReader versions)
 {
-    private readonly bool _skipsCompacted =
-        versions.Format >= StoreFormat.EmbeddedPreviousVersions && versions.MetaFields[MvccMetaField.SweptRevision] < versions.CompactedRevision;
+    private readonly bool _skipsCompactedVersions =
+        versions.FormatVersion >= StoreFormat.EmbeddedPreviousVersions
+            && versions.MetaFields[MvccMetaField.SweptRevision] < versions.CompactedRevision;
 
     private readonly VersionFinder _finder = new(versions);
     private readonly ArrayBufferWriter<byte> _entries = new();
@@ -20,7 +21,7 @@ internal sealed class DumpEntryScanner(VersionReader versions)
     private byte[] _userKey = [];
 
     /// <summary>Where a scan continues: at the first entry of the tree whose key is not below the given key.</summary>
-    public sealed record Position(int Tree, byte[] Key);
+    public sealed record Position(int TreeId, byte[] Key);
 
     public static Position Start { get; } = new(MvccTreeId.Keys, []);
 
@@ -34,8 +35,8 @@ internal sealed class DumpEntryScanner(VersionReader versions)
         try
         {
             next = null;
-            for (int tree = from.Tree; tree <= MvccTreeId.Blobs && next is null; tree++)
-                next = ReadTree(tree, tree == from.Tree ? from.Key : []);
+            for (int treeId = from.TreeId; treeId <= MvccTreeId.Blobs && next is null; treeId++)
+                next = ReadTree(treeId, treeId == from.TreeId ? from.Key : []);
         }
         finally
         {
@@ -47,35 +48,35 @@ internal sealed class DumpEntryScanner(VersionReader versions)
     }
 
     // Returns null if the rest of the tree fits in the block.
-    private Position? ReadTree(int tree, ReadOnlySpan<byte> from)
+    private Position? ReadTree(int treeId, ReadOnlySpan<byte> startKey)
     {
         versions.Reader.Pin();
-        TreeCursor cursor = new(versions.Reader, versions.Trees[tree].Root);
-        BufferedKeyCursor buffered = new(versions);
+        TreeCursor cursor = new(versions.Reader, versions.Trees[treeId].Root);
+        BufferedKeyCursor bufferedKeys = new(versions);
         Span<byte> compactedKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         HistoryKeyCodec.WriteSuffix(compactedKey, versions.CompactedRevision, 0);
-        bool skipsStart = _skipsCompacted && tree == MvccTreeId.Revisions && from.IsEmpty;
-        ReadOnlySpan<byte> previous = [];
-        for (bool found = cursor.SeekAtLeast(skipsStart ? compactedKey : from); found; found = cursor.MoveNext())
+        bool skipsCompactedChanges = _skipsCompactedVersions && treeId == MvccTreeId.Revisions && startKey.IsEmpty;
+        ReadOnlySpan<byte> previousKey = [];
+        for (bool hasEntry = cursor.SeekAtLeast(skipsCompactedChanges ? compactedKey : startKey); hasEntry; hasEntry = cursor.MoveNext())
         {
             versions.Reader.Pin();
             Span<byte> key = ScratchBuffer.Reserve(ref _key, cursor.KeyLength);
             key = key[..cursor.CopyKey(key)];
             // Otherwise a defect of the source would be found only by a restore.
-            if (key.SequenceCompareTo(previous) <= 0)
-                throw versions.Reader.File.ReportCorruption(cursor.Entry(out _).Number, $"the keys of tree {tree} are out of order");
-            previous = key;
+            if (key.SequenceCompareTo(previousKey) <= 0)
+                throw versions.Reader.File.ReportCorruption(cursor.GetCurrentLeaf(out _).PageNumber, $"the keys of tree {treeId} are out of order");
+            previousKey = key;
             (_key, _previousKey) = (_previousKey, _key);
             if (_entries.WrittenCount >= CompressedBlockWriter.TargetUncompressedBytes)
-                return new Position(tree, key.ToArray());
-            if (tree == MvccTreeId.Keys && buffered.AdvanceTo(key))
-                AddVersion(tree, key, buffered.Version, isOverflow: false);
-            else if (tree == MvccTreeId.Keys || (tree == MvccTreeId.History && !IsCompacted(key)))
-                AddVersion(tree, key, cursor.Value, cursor.IsOverflow);
-            else if (tree == MvccTreeId.Revisions)
+                return new Position(treeId, key.ToArray());
+            if (treeId == MvccTreeId.Keys && bufferedKeys.AdvanceTo(key))
+                AddVersion(treeId, key, bufferedKeys.Version, isOverflow: false);
+            else if (treeId == MvccTreeId.Keys || (treeId == MvccTreeId.History && !IsCompacted(key)))
+                AddVersion(treeId, key, cursor.Value, cursor.IsOverflow);
+            else if (treeId == MvccTreeId.Revisions)
                 AddChange(key, cursor.Value, cursor.IsOverflow);
-            else if (tree != MvccTreeId.History)
-                Add(tree, key, cursor.Value, 0, cursor.IsOverflow);
+            else if (treeId != MvccTreeId.History)
+                Add(treeId, key, cursor.Value, 0, cursor.IsOverflow);
         }
         return null;
     }
@@ -83,18 +84,18 @@ internal sealed class DumpEntryScanner(VersionReader versions)
     // Before the compacted revision, a history entry is needed only if it is the version that its key had at that revision.
     private bool IsCompacted(ReadOnlySpan<byte> historyKey)
     {
-        (long Revision, int Order) position = HistoryKeyCodec.ReadSuffix(historyKey[^HistoryKeyCodec.SuffixBytes..]);
-        if (!_skipsCompacted || position.Revision >= versions.CompactedRevision)
+        (long Revision, int SubRevision) position = HistoryKeyCodec.ReadSuffix(historyKey[^HistoryKeyCodec.SuffixBytes..]);
+        if (!_skipsCompactedVersions || position.Revision >= versions.CompactedRevision)
             return false;
         Span<byte> key = ScratchBuffer.Reserve(ref _userKey, historyKey.Length);
         key = key[..HistoryKeyCodec.ReadKey(historyKey, key)];
-        return !_finder.TryFind(key, (versions.CompactedRevision, int.MaxValue), out VersionRecord retained) || retained.IsDeletion
-            || retained.Position != position;
+        return !_finder.TryFind(key, (versions.CompactedRevision, int.MaxValue), out VersionRecord retainedVersion) || retainedVersion.IsDeletion
+            || retainedVersion.Position != position;
     }
 
     // A chain anchor has an empty cell.
-    private void AddVersion(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, bool isOverflow) =>
-        Add(tree, key, cell, cell.IsEmpty ? 0 : cell.Length - VersionRecord.ValueOf(cell).Length, isOverflow);
+    private void AddVersion(int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, bool isOverflow) =>
+        Add(treeId, key, cell, cell.IsEmpty ? 0 : cell.Length - VersionRecord.ValueOf(cell).Length, isOverflow);
 
     private void AddChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> cell, bool isOverflow)
     {
@@ -109,10 +110,10 @@ internal sealed class DumpEntryScanner(VersionReader versions)
             Add(MvccTreeId.Revisions, position, cell, cell.Length - VersionRecord.ValueOf(change.PreviousVersionBytes).Length, isOverflow);
     }
 
-    private void Add(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, int headLength, bool isOverflow)
+    private void Add(int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, int headerLength, bool isOverflow)
     {
-        ReadOnlySpan<byte> stored = cell[headLength..];
-        Span<byte> value = DumpEntry.Write(_entries, tree, key, cell[..headLength], TreeValueReader.Length(stored, isOverflow));
-        TreeValueReader.Copy(versions.Reader, versions.Trees, stored, isOverflow, value);
+        ReadOnlySpan<byte> storedValue = cell[headerLength..];
+        Span<byte> value = DumpEntry.Write(_entries, treeId, key, cell[..headerLength], TreeValueReader.Length(storedValue, isOverflow));
+        TreeValueReader.Copy(versions.Reader, versions.Trees, storedValue, isOverflow, value);
     }
 }

@@ -14,7 +14,7 @@ internal static class DumpEntryValidator
     {
         embedsPreviousVersion = false;
         bool isEmpty = entry.ValueHeader.IsEmpty && entry.Value.IsEmpty;
-        return entry.Key.Length is > 0 and <= TreeLimits.KeyBytesMax && entry.Tree switch
+        return entry.Key.Length is > 0 and <= TreeLimits.KeyBytesMax && entry.TreeId switch
         {
             MvccTreeId.Keys => entry.Key.Length <= MvccStore.KeyBytesMax && IsVersionHeader(entry.ValueHeader),
             MvccTreeId.History => HistoryKeyCodec.IsValid(entry.Key) && (isEmpty || IsVersionHeader(entry.ValueHeader)),
@@ -29,7 +29,7 @@ internal static class DumpEntryValidator
     {
         int capacity = TreeLimits.InlineValueBytesMax(pageSizeBytes, entry.Key.Length);
         int historyCapacity = TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKeyCodec.Length(entry.Key.Length));
-        return entry.Tree == MvccTreeId.Keys ? Math.Min(capacity, historyCapacity) : capacity;
+        return entry.TreeId == MvccTreeId.Keys ? Math.Min(capacity, historyCapacity) : capacity;
     }
 
     private static bool IsValidChange(in DumpEntry entry, out bool embedsPreviousVersion)
@@ -44,15 +44,15 @@ internal static class DumpEntryValidator
         return embedsPreviousVersion ? IsVersionHeader(change.PreviousVersionBytes) : entry.Value.IsEmpty;
     }
 
-    private static bool IsVersionHeader(ReadOnlySpan<byte> head)
+    private static bool IsVersionHeader(ReadOnlySpan<byte> header)
     {
-        for (int number = 0; number < VersionHeaderVarintCount; number++)
+        for (int varintIndex = 0; varintIndex < VersionHeaderVarintCount; varintIndex++)
         {
-            int last = head.IndexOfAnyInRange((byte)0, (byte)0x7F);
-            if (last is < 0 or >= VarintBytesMax)
+            int lastByteIndex = header.IndexOfAnyInRange((byte)0, (byte)0x7F);
+            if (lastByteIndex is < 0 or >= VarintBytesMax)
                 return false;
-            head = head[(last + 1)..];
+            header = header[(lastByteIndex + 1)..];
         }
-        return head.IsEmpty;
+        return header.IsEmpty;
     }
 }

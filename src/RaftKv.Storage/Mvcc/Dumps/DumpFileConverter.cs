@@ -33,10 +33,10 @@ internal static class DumpFileConverter
     {
         if (!IsDump(directory, name))
             return;
-        string temporary = name + ".new";
+        string temporaryName = name + ".new";
         using (IStorageFile dump = directory.Open(name))
-            ConvertToStore(dump, directory, temporary, onDamage: null);
-        TemporaryFile.Commit(directory, temporary, name, overwrite: true);
+            ConvertToStore(dump, directory, temporaryName, onDamage: null);
+        TemporaryFile.Commit(directory, temporaryName, name, overwrite: true);
     }
 
     /// <summary>Writes the store of a dump to a new file.</summary>
@@ -51,34 +51,34 @@ internal static class DumpFileConverter
     {
         using DumpLoader loader = new(directory, name, dump.Name);
         byte[] buffer = new byte[ReadBufferBytes];
-        for (long? from = DumpHeader.Magic.Length; from is { } offset;)
+        for (long? startOffset = DumpHeader.Magic.Length; startOffset is { } offset;)
         {
             try
             {
                 for (; offset < dump.Length; offset += ReadBufferBytes)
                     loader.Write(Read(dump, offset, buffer));
-                loader.RequireEnd();
-                from = null;
+                loader.ThrowIfIncomplete();
+                startOffset = null;
             }
-            catch (StorageCorruptException damage) when (onDamage is not null && loader.CurrentTree is { } tree)
+            catch (StorageCorruptException damage) when (onDamage is not null && loader.CurrentTreeId is { } treeId)
             {
-                onDamage(damage, tree);
-                from = FindBlock(dump, damage.Offset + 1, buffer);
-                loader.SkipTo(from ?? dump.Length);
+                onDamage(damage, treeId);
+                startOffset = FindBlock(dump, damage.Offset + 1, buffer);
+                loader.SkipTo(startOffset ?? dump.Length);
             }
         }
         loader.Complete();
     }
 
-    private static long? FindBlock(IStorageFile dump, long from, byte[] buffer)
+    private static long? FindBlock(IStorageFile dump, long startOffset, byte[] buffer)
     {
-        for (long offset = from; offset < dump.Length; offset += ReadBufferBytes - CompressedBlockWriter.HeaderBytes)
+        for (long offset = startOffset; offset < dump.Length; offset += ReadBufferBytes - CompressedBlockWriter.HeaderBytes)
         {
             ReadOnlySpan<byte> bytes = Read(dump, offset, buffer);
-            for (int at = 0; at <= bytes.Length - CompressedBlockWriter.HeaderBytes; at++)
+            for (int bufferOffset = 0; bufferOffset <= bytes.Length - CompressedBlockWriter.HeaderBytes; bufferOffset++)
             {
-                if (CompressedBlockReader.IsHeader(bytes[at..], offset + at))
-                    return offset + at;
+                if (CompressedBlockReader.IsHeader(bytes[bufferOffset..], offset + bufferOffset))
+                    return offset + bufferOffset;
             }
         }
         return null;

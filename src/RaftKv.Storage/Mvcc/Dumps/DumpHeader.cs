@@ -8,7 +8,7 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
 {
     // The last mark counts the pages of the source's file.
     private const int MetaFieldCount = MetaPage.OverflowPagesField;
-    private const int Bytes = sizeof(int) + MetaFieldCount * sizeof(long);
+    private const int SizeBytes = sizeof(int) + MetaFieldCount * sizeof(long);
 
     /// <summary>The bytes that precede the header. A store's file begins with zeros or with <c>RFKVSTR1</c>.</summary>
     public static ReadOnlySpan<byte> Magic => "RFKVDMP1"u8;
@@ -19,7 +19,7 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
 
     public byte[] Encode()
     {
-        byte[] bytes = new byte[Bytes];
+        byte[] bytes = new byte[SizeBytes];
         BinaryPrimitives.WriteInt32LittleEndian(bytes, pageSizeBytes);
         for (int i = 0; i < MetaFieldCount; i++)
             BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(sizeof(int) + i * sizeof(long)), metaFields[i]);
@@ -28,18 +28,18 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
 
     /// <summary>Reads an export only as far as its header. Returns null if the export is not a dump.</summary>
     /// <exception cref="InvalidDataException">The header is damaged or incomplete.</exception>
-    public static DumpHeader? Find(IEnumerable<ReadOnlyMemory<byte>> export)
+    public static DumpHeader? Find(IEnumerable<ReadOnlyMemory<byte>> exportChunks)
     {
-        CompressedBlockReader blocks = new(Magic.Length);
-        int matched = 0;
-        foreach (ReadOnlyMemory<byte> piece in export)
+        CompressedBlockReader blockReader = new(Magic.Length);
+        int matchedMagicBytes = 0;
+        foreach (ReadOnlyMemory<byte> chunk in exportChunks)
         {
-            int count = Math.Min(Magic.Length - matched, piece.Length);
-            if (!piece.Span.StartsWith(Magic.Slice(matched, count)))
+            int count = Math.Min(Magic.Length - matchedMagicBytes, chunk.Length);
+            if (!chunk.Span.StartsWith(Magic.Slice(matchedMagicBytes, count)))
                 return null;
-            matched += count;
-            ReadOnlySpan<byte> rest = piece.Span[count..];
-            if (blocks.TryRead(ref rest, out ReadOnlyMemory<byte> block))
+            matchedMagicBytes += count;
+            ReadOnlySpan<byte> remainingBytes = chunk.Span[count..];
+            if (blockReader.TryRead(ref remainingBytes, out ReadOnlyMemory<byte> block))
                 return Decode(block.Span);
         }
         throw new InvalidDataException("it ends before its first block");
@@ -48,7 +48,7 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
     /// <exception cref="InvalidDataException">The header is invalid, or describes a store of an unknown format.</exception>
     public static DumpHeader Decode(ReadOnlySpan<byte> bytes)
     {
-        int pageSize = bytes.Length == Bytes ? BinaryPrimitives.ReadInt32LittleEndian(bytes) : 0;
+        int pageSize = bytes.Length == SizeBytes ? BinaryPrimitives.ReadInt32LittleEndian(bytes) : 0;
         if (pageSize is < PageFile.PageSizeMin or > PageFile.PageSizeMax || !int.IsPow2(pageSize))
             throw new InvalidDataException("the first block does not describe a store");
         long[] metaFields = new long[MetaFieldCount];

@@ -8,20 +8,20 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="sourceName">The name of the dump in errors.</param>
 internal sealed class DumpLoader(IStorageDirectory directory, string name, string sourceName) : IDisposable
 {
-    private CompressedBlockReader _blocks = new(DumpHeader.Magic.Length);
+    private CompressedBlockReader _blockReader = new(DumpHeader.Magic.Length);
     private StoreFileBuilder? _builder;
 
     /// <summary>The tree of the last entry that was loaded, or null before the header.</summary>
-    public int? CurrentTree => _builder?.CurrentTree;
+    public int? CurrentTreeId => _builder?.CurrentTreeId;
 
     /// <summary>Loads the next bytes. The first call begins after <see cref="DumpHeader.Magic"/>.</summary>
     /// <exception cref="StorageCorruptException">The dump is damaged.</exception>
     public void Write(ReadOnlySpan<byte> bytes)
     {
-        long offset = _blocks.Offset;
+        long offset = _blockReader.Offset;
         try
         {
-            for (; _blocks.TryRead(ref bytes, out ReadOnlyMemory<byte> block); offset = _blocks.Offset)
+            for (; _blockReader.TryRead(ref bytes, out ReadOnlyMemory<byte> block); offset = _blockReader.Offset)
             {
                 if (_builder is null)
                     _builder = new StoreFileBuilder(directory, name, DumpHeader.Decode(block.Span));
@@ -41,16 +41,16 @@ internal sealed class DumpLoader(IStorageDirectory directory, string name, strin
     }
 
     /// <summary>Continues with the block at an offset, and gives up the blocks before it. The header must have been loaded.</summary>
-    public void SkipTo(long offset) => _blocks = new CompressedBlockReader(offset);
+    public void SkipTo(long offset) => _blockReader = new CompressedBlockReader(offset);
 
     /// <summary>Throws unless exactly the whole dump has arrived.</summary>
     /// <exception cref="StorageCorruptException">The dump is truncated, or other bytes follow it.</exception>
-    public void RequireEnd()
+    public void ThrowIfIncomplete()
     {
-        if (CurrentTree != DumpEntry.EndMarker)
-            throw new StorageCorruptException(sourceName, _blocks.Offset, "the copy is incomplete: it ends before its last block");
-        if (_blocks.HasPartialBlock)
-            throw new StorageCorruptException(sourceName, _blocks.Offset, "the copy is damaged: other bytes follow its last block");
+        if (CurrentTreeId != DumpEntry.EndMarker)
+            throw new StorageCorruptException(sourceName, _blockReader.Offset, "the copy is incomplete: it ends before its last block");
+        if (_blockReader.HasPartialBlock)
+            throw new StorageCorruptException(sourceName, _blockReader.Offset, "the copy is damaged: other bytes follow its last block");
     }
 
     /// <summary>Makes the file durable with the entries that were loaded, and closes it.</summary>

@@ -18,13 +18,13 @@ internal sealed class DumpWriter : IDisposable
 
     private readonly TreePageCache _cache;
     private readonly PageReader _reader;
-    private readonly DumpEntryScanner _scan;
-    private readonly CompressedBlockWriter _blocks = new();
+    private readonly DumpEntryScanner _scanner;
+    private readonly CompressedBlockWriter _blockWriter = new();
     private readonly byte[] _preamble;
     private readonly List<(long Offset, DumpEntryScanner.Position Position)> _resumePoints = [];
     private ReadOnlyMemory<byte> _block;
     private long _blockOffset;
-    private DumpEntryScanner.Position? _next = DumpEntryScanner.Start;
+    private DumpEntryScanner.Position? _nextPosition = DumpEntryScanner.Start;
 
     /// <param name="store">The store.</param>
     /// <param name="checkpoint">A durable checkpoint, which the caller keeps pinned.</param>
@@ -33,9 +33,9 @@ internal sealed class DumpWriter : IDisposable
         ReaderRegistry readers = new();
         _cache = new TreePageCache(store.File, readers, CacheBytes);
         _reader = new PageReader(_cache, readers, readers.Acquire());
-        _scan = new DumpEntryScanner(new VersionReader(store, _reader, checkpoint.Trees, checkpoint.MetaFields));
+        _scanner = new DumpEntryScanner(new VersionReader(store, _reader, checkpoint.Trees, checkpoint.MetaFields));
         byte[] header = new DumpHeader(checkpoint.PageSizeBytes, checkpoint.MetaFields).Encode();
-        _block = _preamble = [.. DumpHeader.Magic, .. _blocks.Write(header, DumpHeader.Magic.Length).Span];
+        _block = _preamble = [.. DumpHeader.Magic, .. _blockWriter.Write(header, DumpHeader.Magic.Length).Span];
     }
 
     /// <summary>Reads a part of the dump. Reading is fast if it continues the last read, or begins shortly before its end.</summary>
@@ -45,17 +45,17 @@ internal sealed class DumpWriter : IDisposable
     {
         if (offset < _blockOffset)
             Rewind(offset);
-        int filled = 0;
-        while (filled < destination.Length)
+        int filledBytes = 0;
+        while (filledBytes < destination.Length)
         {
-            long at = offset + filled - _blockOffset;
-            if (at < _block.Length)
+            long offsetInBlock = offset + filledBytes - _blockOffset;
+            if (offsetInBlock < _block.Length)
             {
-                int count = (int)Math.Min(_block.Length - at, destination.Length - filled);
-                _block.Span.Slice((int)at, count).CopyTo(destination[filled..]);
-                filled += count;
+                int count = (int)Math.Min(_block.Length - offsetInBlock, destination.Length - filledBytes);
+                _block.Span.Slice((int)offsetInBlock, count).CopyTo(destination[filledBytes..]);
+                filledBytes += count;
             }
-            else if (_next is { } position)
+            else if (_nextPosition is { } position)
             {
                 WriteBlock(position);
             }
@@ -64,7 +64,7 @@ internal sealed class DumpWriter : IDisposable
                 break;
             }
         }
-        return filled;
+        return filledBytes;
     }
 
     public void Dispose()
@@ -75,10 +75,10 @@ internal sealed class DumpWriter : IDisposable
 
     private void WriteBlock(DumpEntryScanner.Position position)
     {
-        ReadOnlySpan<byte> entries = _scan.Read(position, out DumpEntryScanner.Position? next);
-        (_blockOffset, _next) = (_blockOffset + _block.Length, next);
-        _block = _blocks.Write(entries, _blockOffset);
-        if (_blockOffset - (_resumePoints is [.., var last] ? last.Offset : 0) < ResumePointIntervalBytes)
+        ReadOnlySpan<byte> entries = _scanner.Read(position, out DumpEntryScanner.Position? nextPosition);
+        (_blockOffset, _nextPosition) = (_blockOffset + _block.Length, nextPosition);
+        _block = _blockWriter.Write(entries, _blockOffset);
+        if (_blockOffset - (_resumePoints is [.., var lastResumePoint] ? lastResumePoint.Offset : 0) < ResumePointIntervalBytes)
             return;
         if (_resumePoints.Count == ResumePointsMax)
             _resumePoints.RemoveAt(0);
@@ -88,7 +88,7 @@ internal sealed class DumpWriter : IDisposable
     private void Rewind(long offset)
     {
         _resumePoints.RemoveAll(resumePoint => resumePoint.Offset > offset);
-        (_blockOffset, _next) = _resumePoints is [.., var last] ? last : (0, DumpEntryScanner.Start);
+        (_blockOffset, _nextPosition) = _resumePoints is [.., var lastResumePoint] ? lastResumePoint : (0, DumpEntryScanner.Start);
         _block = _blockOffset == 0 ? _preamble : default(ReadOnlyMemory<byte>);
     }
 }

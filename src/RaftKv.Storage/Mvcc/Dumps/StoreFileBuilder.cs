@@ -14,10 +14,10 @@ internal sealed class StoreFileBuilder : IDisposable
 
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
-    private readonly FragmentBulkLoader _fragments;
+    private readonly FragmentBulkLoader _fragmentLoader;
     private readonly byte[] _cell;
     private TreeBulkLoader? _loader;
-    private long _writtenBackEnd;
+    private long _writeBackOffset;
     private bool _isWriting = true;
 
     /// <summary>Creates the file, and replaces any leftover of an earlier attempt.</summary>
@@ -29,12 +29,12 @@ internal sealed class StoreFileBuilder : IDisposable
         _transaction = _store.BeginWrite();
         header.MetaFields.CopyTo(_transaction.MetaFields);
         _transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] = _transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
-        _store.Writer.Values.Loader = _fragments = new FragmentBulkLoader(_store.Pages, _transaction);
+        _store.Writer.ValueWriter.Loader = _fragmentLoader = new FragmentBulkLoader(_store.Pages, _transaction);
         _cell = new byte[header.PageSizeBytes];
     }
 
     /// <summary>The tree of the last entry, or <see cref="DumpEntry.EndMarker"/> once all entries were added.</summary>
-    public int CurrentTree { get; private set; } = MvccTreeId.Keys;
+    public int CurrentTreeId { get; private set; } = MvccTreeId.Keys;
 
     /// <summary>Adds the entries of a block.</summary>
     /// <exception cref="InvalidDataException">An entry is invalid or out of order.</exception>
@@ -43,30 +43,31 @@ internal sealed class StoreFileBuilder : IDisposable
         while (!entries.IsEmpty)
         {
             DumpEntry entry = DumpEntry.Take(ref entries);
-            if (CurrentTree == DumpEntry.EndMarker || entry.Tree < CurrentTree || entry.Tree is > MvccTreeId.Blobs and not DumpEntry.EndMarker)
-                throw new InvalidDataException($"an entry of tree {entry.Tree} follows one of tree {CurrentTree}");
-            if (entry.Tree > CurrentTree)
+            if (CurrentTreeId == DumpEntry.EndMarker || entry.TreeId < CurrentTreeId
+                || entry.TreeId is > MvccTreeId.Blobs and not DumpEntry.EndMarker)
+                throw new InvalidDataException($"an entry of tree {entry.TreeId} follows one of tree {CurrentTreeId}");
+            if (entry.TreeId > CurrentTreeId)
                 EndTree();
-            CurrentTree = entry.Tree;
-            if (CurrentTree != DumpEntry.EndMarker)
+            CurrentTreeId = entry.TreeId;
+            if (CurrentTreeId != DumpEntry.EndMarker)
                 Add(entry);
         }
         // The disk works while the next entries arrive, so the final flush has little left to do.
         IStorageFile file = _store.File.File;
-        if (file.Length - _writtenBackEnd < WriteBackBytes)
+        if (file.Length - _writeBackOffset < WriteBackBytes)
             return;
-        file.BeginWriteBack(_writtenBackEnd, file.Length - _writtenBackEnd);
-        _writtenBackEnd = file.Length;
+        file.BeginWriteBack(_writeBackOffset, file.Length - _writeBackOffset);
+        _writeBackOffset = file.Length;
     }
 
     /// <summary>Makes the file durable, and closes it.</summary>
     public void Complete()
     {
         EndTree();
-        _fragments.Complete();
+        _fragmentLoader.Complete();
         _store.Commit(_transaction);
         _isWriting = false;
-        _fragments.Dispose();
+        _fragmentLoader.Dispose();
         _store.Checkpoint();
         _store.Dispose();
     }
@@ -80,7 +81,7 @@ internal sealed class StoreFileBuilder : IDisposable
         _loader = null;
         if (_isWriting)
         {
-            _fragments.Dispose();
+            _fragmentLoader.Dispose();
             _store.Rollback(_transaction);
         }
         _isWriting = false;
@@ -96,16 +97,16 @@ internal sealed class StoreFileBuilder : IDisposable
 
     private void Add(in DumpEntry entry)
     {
-        _loader ??= new TreeBulkLoader(_store.Pages, _transaction, CurrentTree);
+        _loader ??= new TreeBulkLoader(_store.Pages, _transaction, CurrentTreeId);
         if (_loader.Count > 0 && entry.Key.SequenceCompareTo(_loader.LastKey) <= 0)
-            throw new InvalidDataException($"the keys of tree {CurrentTree} are out of order");
+            throw new InvalidDataException($"the keys of tree {CurrentTreeId} are out of order");
         if (!DumpEntryValidator.IsValid(entry, out bool embedsPreviousVersion))
-            throw new InvalidDataException($"an entry of tree {CurrentTree} is malformed");
+            throw new InvalidDataException($"an entry of tree {CurrentTreeId} is malformed");
         int capacity = DumpEntryValidator.CellBytesMax(entry, _store.PageSizeBytes);
         bool isOverflow = entry.ValueHeader.Length + entry.Value.Length > capacity;
-        int length = entry.ValueHeader.Length + (isOverflow ? OverflowReference.Bytes : entry.Value.Length);
+        int length = entry.ValueHeader.Length + (isOverflow ? OverflowReference.SizeBytes : entry.Value.Length);
         if (length > capacity)
-            throw new InvalidDataException($"an entry of tree {CurrentTree} does not fit in a page");
+            throw new InvalidDataException($"an entry of tree {CurrentTreeId} does not fit in a page");
         entry.ValueHeader.CopyTo(_cell);
         if (isOverflow)
             _store.Writer.WriteValue(_transaction, entry.Value).Write(_cell.AsSpan(entry.ValueHeader.Length));

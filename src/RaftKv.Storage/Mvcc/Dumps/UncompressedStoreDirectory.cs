@@ -5,9 +5,10 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Gives read-only tools a directory with a store's file. If they were given a dump, its store is written to a temporary folder.</summary>
 internal sealed class UncompressedStoreDirectory : IDisposable
 {
-    private readonly DirectoryInfo? _temporary;
+    private readonly DirectoryInfo? _temporaryFolder;
 
-    private UncompressedStoreDirectory(IStorageDirectory files, DirectoryInfo? temporary) => (Files, _temporary) = (files, temporary);
+    private UncompressedStoreDirectory(IStorageDirectory files, DirectoryInfo? temporaryFolder) =>
+        (Files, _temporaryFolder) = (files, temporaryFolder);
 
     public IStorageDirectory Files { get; }
 
@@ -17,27 +18,27 @@ internal sealed class UncompressedStoreDirectory : IDisposable
     {
         if (!DumpFileConverter.IsDump(directory, MvccStore.FileName))
             return new UncompressedStoreDirectory(directory, null);
-        DirectoryInfo temporary = CreateFolder();
-        UncompressedStoreDirectory expanded = new(OsDirectory.Open(temporary.FullName), temporary);
+        DirectoryInfo temporaryFolder = CreateFolder();
+        UncompressedStoreDirectory uncompressedDirectory = new(OsDirectory.Open(temporaryFolder.FullName), temporaryFolder);
         try
         {
             using IStorageFile dump = directory.Open(MvccStore.FileName);
-            DumpFileConverter.ConvertToStore(dump, expanded.Files, MvccStore.FileName, onDamage);
-            return expanded;
+            DumpFileConverter.ConvertToStore(dump, uncompressedDirectory.Files, MvccStore.FileName, onDamage);
+            return uncompressedDirectory;
         }
         catch
         {
-            expanded.Dispose();
+            uncompressedDirectory.Dispose();
             throw;
         }
     }
 
     public void Dispose()
     {
-        if (_temporary is null)
+        if (_temporaryFolder is null)
             return;
         Files.Dispose();
-        RetryingFileOperations.DeleteDirectory(_temporary.FullName);
+        RetryingFileOperations.DeleteDirectory(_temporaryFolder.FullName);
     }
 
     private static DirectoryInfo CreateFolder()

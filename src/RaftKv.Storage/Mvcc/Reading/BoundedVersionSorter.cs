@@ -14,10 +14,10 @@ internal sealed class BoundedVersionSorter(long bytesMax)
     private readonly List<Entry> _entries = [];
     private byte[] _bytes = [];
     private int _length;
-    private (long Revision, int Order)? _cutoffPosition;
+    private (long Revision, int SubRevision)? _cutoffPosition;
 
     /// <summary>Whether later versions were dropped since <see cref="Clear"/>.</summary>
-    public bool HasDropped => _cutoffPosition is not null;
+    public bool HasDroppedVersions => _cutoffPosition is not null;
 
     /// <summary>The versions. They are valid until the next change.</summary>
     public ReadOnlySpan<Entry> Entries => CollectionsMarshal.AsSpan(_entries);
@@ -30,11 +30,11 @@ internal sealed class BoundedVersionSorter(long bytesMax)
 
     public void Add(ReadOnlySpan<byte> key, in VersionRecord version)
     {
-        if (_cutoffPosition is { } end && version.Position.CompareTo(end) > 0)
+        if (_cutoffPosition is { } cutoff && version.Position.CompareTo(cutoff) > 0)
             return;
-        int needed = _length + key.Length + VersionRecord.HeaderBytesMax + RetainedValueBytesMax;
-        if (needed > _bytes.Length)
-            Array.Resize(ref _bytes, (int)Math.Max(needed, Math.Min(2L * _bytes.Length, _usedBytesMax)));
+        int neededBytes = _length + key.Length + VersionRecord.HeaderBytesMax + RetainedValueBytesMax;
+        if (neededBytes > _bytes.Length)
+            Array.Resize(ref _bytes, (int)Math.Max(neededBytes, Math.Min(2L * _bytes.Length, _usedBytesMax)));
         key.CopyTo(_bytes.AsSpan(_length));
         int versionLength = version.Value.Length > RetainedValueBytesMax ? 0 : version.Write(_bytes.AsSpan(_length + key.Length));
         _entries.Add(new Entry(version.ModRevision, version.SubRevision, _length, key.Length, versionLength, version.IsOverflow));
@@ -56,10 +56,10 @@ internal sealed class BoundedVersionSorter(long bytesMax)
         Sort();
         _cutoffPosition = _entries[(_entries.Count / 2) - 1].Position;
         CollectionsMarshal.SetCount(_entries, _entries.Count / 2);
-        Span<Entry> remaining = CollectionsMarshal.AsSpan(_entries);
-        remaining.Sort(static (left, right) => left.Offset.CompareTo(right.Offset));
+        Span<Entry> remainingEntries = CollectionsMarshal.AsSpan(_entries);
+        remainingEntries.Sort(static (left, right) => left.Offset.CompareTo(right.Offset));
         _length = 0;
-        foreach (ref Entry entry in remaining)
+        foreach (ref Entry entry in remainingEntries)
         {
             _bytes.AsSpan(entry.Offset, entry.KeyLength + entry.VersionLength).CopyTo(_bytes.AsSpan(_length));
             entry = entry with { Offset = _length };
@@ -70,7 +70,7 @@ internal sealed class BoundedVersionSorter(long bytesMax)
     public readonly record struct Entry(long Revision, int SubRevision, int Offset, int KeyLength, int VersionLength, bool IsOverflow)
         : IComparable<Entry>
     {
-        public (long Revision, int Order) Position => (Revision, SubRevision);
+        public (long Revision, int SubRevision) Position => (Revision, SubRevision);
 
         public int CompareTo(Entry other) =>
             Revision == other.Revision ? SubRevision.CompareTo(other.SubRevision) : Revision.CompareTo(other.Revision);

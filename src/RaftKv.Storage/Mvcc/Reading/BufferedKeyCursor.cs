@@ -7,33 +7,33 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="recentOnly">Whether to read only <see cref="MvccTreeId.BufferedKeys"/>.</param>
 internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly = false)
 {
-    private readonly SourceCursor _recent = new(versions, MvccTreeId.BufferedKeys);
-    private readonly SourceCursor _older = new(versions, MvccTreeId.OlderBufferedKeys);
-    private SourceCursor? _current;    // the cursor that has the current key; null after the last key
+    private readonly SourceCursor _recentCursor = new(versions, MvccTreeId.BufferedKeys);
+    private readonly SourceCursor _olderCursor = new(versions, MvccTreeId.OlderBufferedKeys);
+    private SourceCursor? _currentCursor;    // the cursor that has the current key; null after the last key
     private bool _hasBegun;
 
-    public bool IsValid => _current is not null;
+    public bool IsValid => _currentCursor is not null;
 
     /// <summary>The current key, copied into the cursor.</summary>
-    public ReadOnlySpan<byte> Key => _current!.Key;
+    public ReadOnlySpan<byte> Key => _currentCursor!.Key;
 
     /// <summary>The generation that contains the key's newest version, copied into the cursor.</summary>
-    public ReadOnlySpan<byte> Generation => _current!.Generation;
+    public ReadOnlySpan<byte> Generation => _currentCursor!.Generation;
 
     /// <summary>The current key's newest version. It is valid until the reader's access ends.</summary>
     public ReadOnlySpan<byte> Version => BufferedVersionLookup.Get(versions.Reader, versions.Trees, Key, Generation);
 
     public void SeekAtLeast(ReadOnlySpan<byte> key)
     {
-        _recent.SeekAtLeast(key);
+        _recentCursor.SeekAtLeast(key);
         if (!recentOnly)
-            _older.SeekAtLeast(key);
+            _olderCursor.SeekAtLeast(key);
         SelectSmallest();
     }
 
     public void MoveNext()
     {
-        _current!.MoveNext();
+        _currentCursor!.MoveNext();
         SelectSmallest();
     }
 
@@ -43,7 +43,7 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
         if (!_hasBegun)
             SeekAtLeast(key);
         _hasBegun = true;
-        while (_current is not null)
+        while (_currentCursor is not null)
         {
             int comparison = Key.SequenceCompareTo(key);
             if (comparison >= 0)
@@ -56,16 +56,16 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
     // Selects the cursor with the smaller key. If both have the same key, the entry in BufferedKeys is newer and wins.
     private void SelectSmallest()
     {
-        int comparison = !_older.IsValid ? -1 : !_recent.IsValid ? 1 : _recent.Key.SequenceCompareTo(_older.Key);
+        int comparison = !_olderCursor.IsValid ? -1 : !_recentCursor.IsValid ? 1 : _recentCursor.Key.SequenceCompareTo(_olderCursor.Key);
         if (comparison == 0)
-            _older.MoveNext();
-        _current = comparison <= 0 ? _recent : _older;
-        _current = _current.IsValid ? _current : null;
+            _olderCursor.MoveNext();
+        _currentCursor = comparison <= 0 ? _recentCursor : _olderCursor;
+        _currentCursor = _currentCursor.IsValid ? _currentCursor : null;
     }
 
-    private sealed class SourceCursor(VersionReader versions, int tree)
+    private sealed class SourceCursor(VersionReader versions, int treeId)
     {
-        private readonly TreeCursor _cursor = new(versions.Reader, versions.Trees[tree].Root);
+        private readonly TreeCursor _cursor = new(versions.Reader, versions.Trees[treeId].Root);
         private readonly byte[] _generation = new byte[BufferedVersionLookup.GenerationBytes];
         private byte[] _key = [];
         private int _keyLength;
@@ -80,10 +80,10 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
 
         public void MoveNext() => LoadCurrent(_cursor.MoveNext());
 
-        private void LoadCurrent(bool found)
+        private void LoadCurrent(bool hasEntry)
         {
-            IsValid = found;
-            if (!found)
+            IsValid = hasEntry;
+            if (!hasEntry)
                 return;
             _keyLength = _cursor.CopyKey(ScratchBuffer.Reserve(ref _key, _cursor.KeyLength));
             _cursor.Value.CopyTo(_generation);

@@ -12,12 +12,12 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
     // The initial read-ahead is small, because most scans end after a few changes.
     private const int ReadAheadMin = 8;
     private const int ReadAheadMax = 128;
-    private const int None = -1;
+    private const int NoIndex = -1;
 
     private readonly TreeCursor _revisions = new(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
     private readonly VersionFinder _finder = new(versions);
     private Change[] _changes = [];
-    private int[] _lastOfBucket = [];      // for each hash bucket, the last change with a key in it
+    private int[] _lastIndexByBucket = [];      // for each hash bucket, the last change with a key in it
     private byte[] _bytes = [];
     private byte[] _key = [];
     private int _length;
@@ -38,7 +38,7 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
 
     public ChangeKind Kind => _changes[_index].Kind;
 
-    public ReadOnlySpan<byte> Key => Bytes(_changes[_index].Key);
+    public ReadOnlySpan<byte> Key => BytesOf(_changes[_index].Key);
 
     /// <summary>Whether the key is in the wanted range. For other keys, only the change's revision, order, kind and key are available.</summary>
     public bool IsInRange => RangeContains(Key);
@@ -75,9 +75,9 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
 
     private bool RangeContains(ReadOnlySpan<byte> key) => keyRange is null || keyRange.Value.Contains(key);
 
-    private ReadOnlySpan<byte> Bytes(BufferSlice slice) => _bytes.AsSpan(slice.Start, slice.Length);
+    private ReadOnlySpan<byte> BytesOf(BufferSlice slice) => _bytes.AsSpan(slice.Start, slice.Length);
 
-    private VersionRecord ParseRecord(BufferSlice slice) => VersionRecord.Parse(Bytes(slice), slice.IsOverflow);
+    private VersionRecord ParseRecord(BufferSlice slice) => VersionRecord.Parse(BytesOf(slice), slice.IsOverflow);
 
     private bool ReadAhead()
     {
@@ -85,67 +85,68 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
         if (_changes.Length < ReadAheadMax)
         {
             _changes = new Change[Math.Max(ReadAheadMin, 4 * _changes.Length)];
-            _lastOfBucket = new int[_changes.Length];
+            _lastIndexByBucket = new int[_changes.Length];
         }
-        _lastOfBucket.AsSpan().Fill(None);
+        _lastIndexByBucket.AsSpan().Fill(NoIndex);
         for (; _hasMore && _count < _changes.Length; _hasMore = _revisions.MoveNext())
         {
             versions.Reader.Pin();
-            Add();
+            BufferCurrentChange();
         }
         for (int i = 0; i < _count; i++)
             ResolveVersion(ref _changes[i]);
         return _count > 0;
     }
 
-    private void Add()
+    private void BufferCurrentChange()
     {
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         _revisions.CopyKey(position);
         (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
-        RevisionEntry entry = RevisionEntry.Of(_revisions);
+        RevisionEntry entry = RevisionEntry.FromCursor(_revisions);
         ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
-        BufferSlice replaced = default;
-        int previousIndex = None;
+        BufferSlice previousVersion = default;
+        int previousIndex = NoIndex;
         if (RangeContains(key))
         {
-            replaced = entry.HasPreviousVersion ? Copy(entry.PreviousVersionBytes, entry.IsPreviousValueOverflow) : default;
+            previousVersion = entry.HasPreviousVersion ? Copy(entry.PreviousVersionBytes, entry.IsPreviousValueOverflow) : default;
             previousIndex = LinkIntoBucket(key);
-            AssignVersionToEarlierChange(key, previousIndex, replaced);
+            AssignVersionToEarlierChange(key, previousIndex, previousVersion);
         }
-        _changes[_count++] = new Change(revision, subRevision, entry.Kind, Copy(key, false), default, replaced, false, previousIndex);
+        _changes[_count++] = new Change(revision, subRevision, entry.Kind, Copy(key, false), default, previousVersion, false, previousIndex);
     }
 
     // Links the new change at the head of its hash bucket, and returns the previous head.
     private int LinkIntoBucket(ReadOnlySpan<byte> key)
     {
-        ref int last = ref _lastOfBucket[Crc32C.Compute(0, key) % (uint)_lastOfBucket.Length];
-        int previousIndex = last;
-        last = _count;
+        ref int lastIndexInBucket = ref _lastIndexByBucket[Crc32C.Compute(0, key) % (uint)_lastIndexByBucket.Length];
+        int previousIndex = lastIndexInBucket;
+        lastIndexInBucket = _count;
         return previousIndex;
     }
 
-    private void AssignVersionToEarlierChange(ReadOnlySpan<byte> key, int previousIndex, BufferSlice replaced)
+    private void AssignVersionToEarlierChange(ReadOnlySpan<byte> key, int previousIndex, BufferSlice previousVersion)
     {
-        if (replaced.Length == 0)
+        if (previousVersion.Length == 0)
             return;
-        while (previousIndex != None && !Bytes(_changes[previousIndex].Key).SequenceEqual(key))
+        while (previousIndex != NoIndex && !BytesOf(_changes[previousIndex].Key).SequenceEqual(key))
             previousIndex = _changes[previousIndex].PreviousInBucket;
-        if (previousIndex != None && ParseRecord(replaced).Position == (_changes[previousIndex].Revision, _changes[previousIndex].SubRevision))
-            _changes[previousIndex].Version = replaced;
+        if (previousIndex != NoIndex
+            && ParseRecord(previousVersion).Position == (_changes[previousIndex].Revision, _changes[previousIndex].SubRevision))
+            _changes[previousIndex].Version = previousVersion;
     }
 
     private void ResolveVersion(ref Change change)
     {
-        if (change.Kind == ChangeKind.Delete || change.Version.Length > 0 || !RangeContains(Bytes(change.Key)))
+        if (change.Kind == ChangeKind.Delete || change.Version.Length > 0 || !RangeContains(BytesOf(change.Key)))
             return;
         versions.Reader.Pin();
         (long, int) position = (change.Revision, change.SubRevision);
-        change.IsNewest = versions.TryGetNewest(Bytes(change.Key), out VersionRecord found) && found.Position == position;
+        change.IsNewest = versions.TryGetNewest(BytesOf(change.Key), out VersionRecord foundVersion) && foundVersion.Position == position;
         if (!change.IsNewest)
-            Invariant.Check(_finder.TryFind(Bytes(change.Key), position, out found) && found.Position == position);
-        ScratchBuffer.Reserve(ref _key, VersionRecord.HeaderBytesMax + found.Value.Length);
-        change.Version = Copy(_key.AsSpan(0, found.Write(_key)), found.IsOverflow);
+            Invariant.Check(_finder.TryFind(BytesOf(change.Key), position, out foundVersion) && foundVersion.Position == position);
+        ScratchBuffer.Reserve(ref _key, VersionRecord.HeaderBytesMax + foundVersion.Value.Length);
+        change.Version = Copy(_key.AsSpan(0, foundVersion.Write(_key)), foundVersion.IsOverflow);
     }
 
     private BufferSlice Copy(ReadOnlySpan<byte> bytes, bool isOverflow)

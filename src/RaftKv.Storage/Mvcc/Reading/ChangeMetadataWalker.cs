@@ -13,7 +13,7 @@ internal sealed class ChangeMetadataWalker(VersionReader versions, long fromRevi
     private const int CellOverheadBytes = 8;
 
     private readonly TreeCursor _changes = new(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-    private (long Revision, int Order) _position;
+    private (long Revision, int SubRevision) _position;
     private bool _hasBegun;
     private byte[] _key = [];
 
@@ -21,7 +21,7 @@ internal sealed class ChangeMetadataWalker(VersionReader versions, long fromRevi
     {
         while (MoveNext())
         {
-            RevisionEntry change = RevisionEntry.Of(_changes);
+            RevisionEntry change = RevisionEntry.FromCursor(_changes);
             if (!visit(_position.Revision, change.Kind, change.CopyKey(versions.Reader, versions.Trees, ref _key)))
                 return;
         }
@@ -32,10 +32,10 @@ internal sealed class ChangeMetadataWalker(VersionReader versions, long fromRevi
     {
         var finder = new VersionFinder(versions);
         long bytes = 0;
-        for (long last = fromRevision; MoveNext(); last = _position.Revision)
+        for (long lastRevision = fromRevision; MoveNext(); lastRevision = _position.Revision)
         {
             nextRevision = _position.Revision;
-            if (bytes >= bytesMax && nextRevision != last)
+            if (bytes >= bytesMax && nextRevision != lastRevision)
                 return bytes;
             bytes += EstimateBytes(finder);
         }
@@ -46,15 +46,17 @@ internal sealed class ChangeMetadataWalker(VersionReader versions, long fromRevi
     // Estimates the stored size of the current change, the version that it replaced, and its tombstone if it is a deletion.
     private long EstimateBytes(VersionFinder finder)
     {
-        RevisionEntry change = RevisionEntry.Of(_changes);
+        RevisionEntry change = RevisionEntry.FromCursor(_changes);
         ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref _key);
         long cellBytes = CellOverheadBytes + HistoryKeyCodec.SuffixBytes + key.Length;
         long bytes = (change.Kind == ChangeKind.Delete ? 2 * cellBytes : cellBytes) + change.PreviousVersionBytes.Length;
         if (change.UsesEmbeddingFormat)
             return bytes + (change.HasPreviousVersion ? OverflowBytes(change.PreviousVersion) : 0);
-        (long, int) previousPosition = _position.Order > 0 ? (_position.Revision, _position.Order - 1) : (_position.Revision - 1, int.MaxValue);
-        return bytes + (finder.TryFind(key, previousPosition, out VersionRecord old) && !old.IsDeletion
-            ? cellBytes + old.Value.Length + OverflowBytes(old)
+        (long, int) previousPosition = _position.SubRevision > 0
+            ? (_position.Revision, _position.SubRevision - 1)
+            : (_position.Revision - 1, int.MaxValue);
+        return bytes + (finder.TryFind(key, previousPosition, out VersionRecord previousVersion) && !previousVersion.IsDeletion
+            ? cellBytes + previousVersion.Value.Length + OverflowBytes(previousVersion)
             : 0);
     }
 
@@ -70,9 +72,9 @@ internal sealed class ChangeMetadataWalker(VersionReader versions, long fromRevi
         Span<byte> positionKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         HistoryKeyCodec.WriteSuffix(positionKey, fromRevision, 0);
         versions.Reader.Pin();
-        bool found = _hasBegun ? _changes.MoveNext() : _changes.SeekAtLeast(positionKey);
+        bool hasChange = _hasBegun ? _changes.MoveNext() : _changes.SeekAtLeast(positionKey);
         _hasBegun = true;
-        if (!found)
+        if (!hasChange)
             return false;
         _changes.CopyKey(positionKey);
         _position = HistoryKeyCodec.ReadSuffix(positionKey);

@@ -10,38 +10,42 @@ internal sealed class ChangeReader(VersionReader versions)
 
     public ChangeBatch Read(ChangeQuery query)
     {
-        long compacted = versions.CompactedRevision;
-        if (query.FromRevision < compacted)
-            return new ChangeBatch(RevisionStatus.Compacted, [], query.FromRevision, compacted);
-        var scan = new ChangeCursor(versions, query.Key.IsEmpty ? null : new KeyInterval(query.Key, query.RangeEnd));
+        long compactedRevision = versions.CompactedRevision;
+        if (query.FromRevision < compactedRevision)
+            return new ChangeBatch(RevisionStatus.Compacted, [], query.FromRevision, compactedRevision);
+        var cursor = new ChangeCursor(versions, query.Key.IsEmpty ? null : new KeyInterval(query.Key, query.RangeEnd));
         long bytes = 0;
         int scannedCount = 0;
-        (int Count, long Bytes) beforeRevision = default;
+        (int Count, long Bytes) totalsBeforeRevision = default;
         long lastRevision = query.FromRevision - 1;
-        for (bool found = scan.SeekAtLeast(query.FromRevision, 0); found; found = scan.MoveNext())
+        for (bool hasChange = cursor.SeekAtLeast(query.FromRevision, 0); hasChange; hasChange = cursor.MoveNext())
         {
             bool isFull = scannedCount > 0 && (bytes >= query.BytesMax || scannedCount >= query.ChangesMax);
-            if (isFull && scan.Revision != lastRevision)
-                return new ChangeBatch(RevisionStatus.Ok, _changes, lastRevision + 1, compacted);
-            if (scan.Revision != lastRevision)
-                beforeRevision = (_changes.Count, bytes);
-            lastRevision = scan.Revision;
+            if (isFull && cursor.Revision != lastRevision)
+                return new ChangeBatch(RevisionStatus.Ok, _changes, lastRevision + 1, compactedRevision);
+            if (cursor.Revision != lastRevision)
+                totalsBeforeRevision = (_changes.Count, bytes);
+            lastRevision = cursor.Revision;
             scannedCount++;
-            if (!scan.IsInRange)
+            if (!cursor.IsInRange)
                 continue;
-            KeyValue current = versions.Materialize(scan.Key, scan.Version, keysOnly: false);
-            KeyValue? previous = query.WithPrevious ? ReadPreviousVersion(scan) : null;
-            _changes.Add(new StoreChange(scan.Kind, scan.SubRevision, current, previous));
+            KeyValue current = versions.Materialize(cursor.Key, cursor.Version, keysOnly: false);
+            KeyValue? previous = query.WithPrevious ? ReadPreviousVersion(cursor) : null;
+            _changes.Add(new StoreChange(cursor.Kind, cursor.SubRevision, current, previous));
             bytes += current.Key.Length + current.Value.Length + (previous is null ? 0 : previous.Key.Length + previous.Value.Length);
-            if (bytes - beforeRevision.Bytes + ((long)ChangeOverheadBytes * (_changes.Count - beforeRevision.Count)) > query.RevisionBytesMax)
-                return new ChangeBatch(RevisionStatus.Ok, _changes[..beforeRevision.Count], lastRevision, compacted) { IsNextTooLarge = true };
+            if (bytes - totalsBeforeRevision.Bytes
+                + ((long)ChangeOverheadBytes * (_changes.Count - totalsBeforeRevision.Count)) > query.RevisionBytesMax)
+                return new ChangeBatch(RevisionStatus.Ok, _changes[..totalsBeforeRevision.Count], lastRevision, compactedRevision)
+                {
+                    IsNextTooLarge = true,
+                };
         }
-        return new ChangeBatch(RevisionStatus.Ok, _changes, Math.Max(query.FromRevision, versions.Revision + 1), compacted);
+        return new ChangeBatch(RevisionStatus.Ok, _changes, Math.Max(query.FromRevision, versions.Revision + 1), compactedRevision);
     }
 
     // Returns the key's version in the previous revision. As in etcd, it is unavailable once that revision is compacted.
-    private KeyValue? ReadPreviousVersion(ChangeCursor scan)
-        => scan.Revision > versions.CompactedRevision && scan.TryGetPrevious(out VersionRecord previous)
-            ? versions.Materialize(scan.Key, previous, keysOnly: false)
+    private KeyValue? ReadPreviousVersion(ChangeCursor cursor)
+        => cursor.Revision > versions.CompactedRevision && cursor.TryGetPrevious(out VersionRecord previous)
+            ? versions.Materialize(cursor.Key, previous, keysOnly: false)
             : null;
 }

@@ -11,7 +11,7 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
     private readonly BoundedVersionSorter _sorter = new(sortBytesMax);
     private BoundedVersionSorter.Entry _current;
     private int _nextIndex;
-    private bool _hasMoreParts = versions.CompactedRevision > 0;
+    private bool _hasMoreBatches = versions.CompactedRevision > 0;
     private byte[] _scratch = [];
 
     public ReadOnlySpan<byte> Key => _sorter.KeyOf(_current);
@@ -19,8 +19,8 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
     /// <summary>Moves to the next version. The caller must have pinned the reader.</summary>
     public bool MoveNext()
     {
-        if (_nextIndex == _sorter.Entries.Length && _hasMoreParts)
-            SortNextPart();
+        if (_nextIndex == _sorter.Entries.Length && _hasMoreBatches)
+            SortNextBatch();
         if (_nextIndex == _sorter.Entries.Length)
             return false;
         _current = _sorter.Entries[_nextIndex++];
@@ -32,8 +32,8 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
         if (_current.VersionLength > 0)
             return VersionRecord.Parse(_sorter.VersionOf(_current), _current.IsOverflow);
         versions.Reader.Pin();
-        Invariant.Check(_finder.TryFind(Key, _current.Position, out VersionRecord found) && found.Position == _current.Position);
-        return found;
+        Invariant.Check(_finder.TryFind(Key, _current.Position, out VersionRecord foundVersion) && foundVersion.Position == _current.Position);
+        return foundVersion;
     }
 
     /// <summary>Copies the next version, which is valid until the next call. No page stays pinned, so the caller may wait between calls.</summary>
@@ -42,9 +42,9 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
         versions.Reader.Pin();
         try
         {
-            bool found = MoveNext();
-            version = found ? versions.Copy(Key, ReadRecord(), ref _scratch) : default;
-            return found;
+            bool hasNext = MoveNext();
+            version = hasNext ? versions.Copy(Key, ReadRecord(), ref _scratch) : default;
+            return hasNext;
         }
         finally
         {
@@ -52,17 +52,17 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
         }
     }
 
-    private void SortNextPart()
+    private void SortNextBatch()
     {
-        long compacted = versions.CompactedRevision;
+        long compactedRevision = versions.CompactedRevision;
         _sorter.Clear();
-        for (VersionCursor scan = versions.Scan(new KeyInterval(default, new byte[1]), liveAtRevision); scan.MoveNext();)
+        for (VersionCursor cursor = versions.Scan(new KeyInterval(default, new byte[1]), liveAtRevision); cursor.MoveNext();)
         {
-            VersionRecord record = scan.Record;
-            if (record.Position.CompareTo(_current.Position) > 0 && record.ModRevision <= compacted)
-                _sorter.Add(scan.Key, record);
+            VersionRecord record = cursor.Record;
+            if (record.Position.CompareTo(_current.Position) > 0 && record.ModRevision <= compactedRevision)
+                _sorter.Add(cursor.Key, record);
         }
         _sorter.Sort();
-        (_nextIndex, _hasMoreParts) = (0, _sorter.HasDropped);
+        (_nextIndex, _hasMoreBatches) = (0, _sorter.HasDroppedVersions);
     }
 }

@@ -43,7 +43,7 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
     private void Add(ReadOnlySpan<byte> key, in VersionRecord version)
     {
         // Skip records outside this pass, so that each value is read about once instead of in every pass.
-        if (!_combiner.IsInPass(version.Position))
+        if (!_combiner.IsInCurrentPass(version.Position))
             return;
         BinaryPrimitives.WriteInt64BigEndian(_etcdKey, version.ModRevision);
         _etcdKey[8] = (byte)'_';
@@ -52,53 +52,53 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
         ReadOnlySpan<byte> etcdKey = _etcdKey.AsSpan(0, version.IsDeletion ? 18 : 17);
         int length = 0;
         if (version.IsDeletion)
-            PutBytes(ref length, 1, key);
+            WriteBytesField(ref length, 1, key);
         else
-            PutVersion(ref length, key, version);
+            WriteVersion(ref length, key, version);
         _combiner.Add(version.Position, etcdKey.Length + length, Crc32C.Compute(Crc32C.Compute(etcdKey), _etcdValue.AsSpan(0, length)));
     }
 
-    private void PutVersion(ref int length, ReadOnlySpan<byte> key, in VersionRecord record)
+    private void WriteVersion(ref int length, ReadOnlySpan<byte> key, in VersionRecord record)
     {
-        PutBytes(ref length, 1, key);
-        PutNumber(ref length, 2, record.CreateRevision);
-        PutNumber(ref length, 3, record.ModRevision);
-        PutNumber(ref length, 4, record.Version);
+        WriteBytesField(ref length, 1, key);
+        WriteNumberField(ref length, 2, record.CreateRevision);
+        WriteNumberField(ref length, 3, record.ModRevision);
+        WriteNumberField(ref length, 4, record.Version);
         int valueLength = checked((int)record.ValueLength);
         if (valueLength > 0)
         {
-            int start = length;
+            int startOffset = length;
             Reserve(length + valueLength + 16);
             _etcdValue[length++] = 5 << 3 | 2;
-            PutVarint(ref length, (ulong)valueLength);
+            WriteVarint(ref length, (ulong)valueLength);
             Span<byte> value = _etcdValue.AsSpan(length, valueLength);
             record.CopyValue(versions.Reader, versions.Trees, value);
-            length = TransientMatcher?.Match(key, value) == true ? start : length + valueLength;
+            length = TransientMatcher?.IsTransient(key, value) == true ? startOffset : length + valueLength;
         }
-        PutNumber(ref length, 6, record.Lease);
+        WriteNumberField(ref length, 6, record.LeaseId);
     }
 
-    private void PutBytes(ref int length, int field, ReadOnlySpan<byte> bytes)
+    private void WriteBytesField(ref int length, int field, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
             return;
         Reserve(length + bytes.Length + 16);
         _etcdValue[length++] = (byte)(field << 3 | 2);
-        PutVarint(ref length, (ulong)bytes.Length);
+        WriteVarint(ref length, (ulong)bytes.Length);
         bytes.CopyTo(_etcdValue.AsSpan(length));
         length += bytes.Length;
     }
 
-    private void PutNumber(ref int length, int field, long number)
+    private void WriteNumberField(ref int length, int field, long number)
     {
         if (number == 0)
             return;
         Reserve(length + 16);
         _etcdValue[length++] = (byte)(field << 3);
-        PutVarint(ref length, (ulong)number);
+        WriteVarint(ref length, (ulong)number);
     }
 
-    private void PutVarint(ref int length, ulong number) => length += Varints.Write(_etcdValue.AsSpan(length), number);
+    private void WriteVarint(ref int length, ulong number) => length += Varints.Write(_etcdValue.AsSpan(length), number);
 
     private void Reserve(int bytes)
     {

@@ -8,27 +8,27 @@ internal static class LeaseIndex
 {
     public const int LeaseIdBytes = 8;
 
-    public static int WriteKey(Span<byte> destination, long lease, ReadOnlySpan<byte> key)
+    public static int WriteKey(Span<byte> destination, long leaseId, ReadOnlySpan<byte> key)
     {
-        BinaryPrimitives.WriteInt64BigEndian(destination, lease);
+        BinaryPrimitives.WriteInt64BigEndian(destination, leaseId);
         key.CopyTo(destination[LeaseIdBytes..]);
         return LeaseIdBytes + key.Length;
     }
 
     public static IReadOnlyList<ReadOnlyMemory<byte>> KeysOf(
-        VersionReader versions, long lease, ReadOnlySpan<byte> from = default, long bytesMax = long.MaxValue)
+        VersionReader versions, long leaseId, ReadOnlySpan<byte> from = default, long bytesMax = long.MaxValue)
     {
         var keys = new List<ReadOnlyMemory<byte>>();
-        var start = new byte[LeaseIdBytes + from.Length];
-        WriteKey(start, lease, from);
+        var startKey = new byte[LeaseIdBytes + from.Length];
+        WriteKey(startKey, leaseId, from);
         versions.Reader.Pin();
         try
         {
             var cursor = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Leases].Root);
-            for (bool found = cursor.SeekAtLeast(start); found && bytesMax > 0; found = cursor.MoveNext())
+            for (bool hasEntry = cursor.SeekAtLeast(startKey); hasEntry && bytesMax > 0; hasEntry = cursor.MoveNext())
             {
                 byte[] key = cursor.CopyKey();
-                if (!key.AsSpan(0, LeaseIdBytes).SequenceEqual(start.AsSpan(0, LeaseIdBytes)))
+                if (!key.AsSpan(0, LeaseIdBytes).SequenceEqual(startKey.AsSpan(0, LeaseIdBytes)))
                     break;
                 keys.Add(key.AsMemory(LeaseIdBytes));
                 bytesMax -= key.Length;

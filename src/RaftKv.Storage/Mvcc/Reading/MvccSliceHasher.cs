@@ -13,8 +13,8 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal sealed class MvccSliceHasher : IDisposable
 {
-    private const byte KeysPart = 1;
-    private const byte HistoryPart = 2;
+    private const byte KeysPhaseTag = 1;
+    private const byte HistoryPhaseTag = 2;
 
     // The overhead per entry that counts toward the slice's size.
     private const int EntryOverheadBytes = 64;
@@ -34,18 +34,18 @@ internal sealed class MvccSliceHasher : IDisposable
 
     /// <summary>Hashes one slice.</summary>
     /// <param name="from">The slice's start. An empty or unrecognized value means the start of the store.</param>
-    /// <param name="next">The start of the next slice, or empty after the last slice.</param>
-    public byte[] Compute(ReadOnlySpan<byte> from, out byte[] next)
+    /// <param name="nextPosition">The start of the next slice, or empty after the last slice.</param>
+    public byte[] Compute(ReadOnlySpan<byte> from, out byte[] nextPosition)
     {
         Append(_versions.Revision);
         Append(_versions.CompactedRevision);
         AppendBytes(from);
         _bytesLeft = Math.Max(1, _bytesMax);
-        bool isHistory = from.Length == 1 + HistoryKeyCodec.SuffixBytes && from[0] == HistoryPart;
-        ReadOnlySpan<byte> key = from.Length > 0 && from[0] == KeysPart ? from[1..] : default;
+        bool isHistory = from.Length == 1 + HistoryKeyCodec.SuffixBytes && from[0] == HistoryPhaseTag;
+        ReadOnlySpan<byte> key = from.Length > 0 && from[0] == KeysPhaseTag ? from[1..] : default;
         byte[]? nextKey = isHistory ? null : HashKeys(key);
-        next = nextKey ?? HashHistory(isHistory ? from[1..] : default) ?? [];
-        AppendBytes(next);
+        nextPosition = nextKey ?? HashHistory(isHistory ? from[1..] : default) ?? [];
+        AppendBytes(nextPosition);
         FlushBuffer();
         return _hash.GetHashAndReset();
     }
@@ -55,14 +55,14 @@ internal sealed class MvccSliceHasher : IDisposable
     // Hashes keys. Returns the start of the next slice, or null after the last key.
     private byte[]? HashKeys(ReadOnlySpan<byte> from)
     {
-        VersionCursor newest = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
-        while (newest.MoveNext())
+        VersionCursor newestVersions = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
+        while (newestVersions.MoveNext())
         {
             _versions.Reader.Pin();
             if (_bytesLeft <= 0)
-                return [KeysPart, .. newest.Key];
-            AppendBytes(newest.Key);
-            AppendVersion(newest.Record);
+                return [KeysPhaseTag, .. newestVersions.Key];
+            AppendBytes(newestVersions.Key);
+            AppendVersion(newestVersions.Record);
         }
         return null;
     }
@@ -71,18 +71,18 @@ internal sealed class MvccSliceHasher : IDisposable
     // them at its own pace.
     private byte[]? HashHistory(ReadOnlySpan<byte> from)
     {
-        (long Revision, int Order) position = (_versions.CompactedRevision + 1, 0);
+        (long Revision, int SubRevision) position = (_versions.CompactedRevision + 1, 0);
         if (!from.IsEmpty && HistoryKeyCodec.ReadSuffix(from).CompareTo(position) > 0)
             position = HistoryKeyCodec.ReadSuffix(from);
         var changes = new ChangeCursor(_versions);
-        for (bool found = changes.SeekAtLeast(position.Revision, position.Order); found; found = changes.MoveNext())
+        for (bool hasChange = changes.SeekAtLeast(position.Revision, position.SubRevision); hasChange; hasChange = changes.MoveNext())
         {
             if (_bytesLeft <= 0)
             {
-                var next = new byte[1 + HistoryKeyCodec.SuffixBytes];
-                next[0] = HistoryPart;
-                HistoryKeyCodec.WriteSuffix(next.AsSpan(1), changes.Revision, changes.SubRevision);
-                return next;
+                var nextPosition = new byte[1 + HistoryKeyCodec.SuffixBytes];
+                nextPosition[0] = HistoryPhaseTag;
+                HistoryKeyCodec.WriteSuffix(nextPosition.AsSpan(1), changes.Revision, changes.SubRevision);
+                return nextPosition;
             }
             Append(changes.Revision);
             Append(changes.SubRevision);
@@ -101,7 +101,7 @@ internal sealed class MvccSliceHasher : IDisposable
         Append(record.SubRevision);
         Append(record.CreateRevision);
         Append(record.Version);
-        Append(record.Lease);
+        Append(record.LeaseId);
         if (!record.IsOverflow)
         {
             AppendBytes(record.Value);

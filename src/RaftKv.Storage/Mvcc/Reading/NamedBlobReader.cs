@@ -22,20 +22,21 @@ internal static class NamedBlobReader
         }
     }
 
-    public static IReadOnlyList<NamedBlob> List(VersionReader versions, ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> after, int blobsMax)
+    public static IReadOnlyList<NamedBlob> List(VersionReader versions, ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> afterName, int blobsMax)
     {
         List<NamedBlob> blobs = [];
-        bool isFirstPage = after.SequenceCompareTo(prefix) < 0;
+        bool isFirstPage = afterName.SequenceCompareTo(prefix) < 0;
         versions.Reader.Pin();
         try
         {
             TreeCursor cursor = new(versions.Reader, versions.Trees[MvccTreeId.Blobs].Root);
-            for (bool found = cursor.SeekAtLeast(isFirstPage ? prefix : after); found && blobs.Count < blobsMax; found = cursor.MoveNext())
+            for (bool hasEntry = cursor.SeekAtLeast(isFirstPage ? prefix : afterName); hasEntry
+                && blobs.Count < blobsMax; hasEntry = cursor.MoveNext())
             {
                 byte[] name = cursor.CopyKey();
                 if (!name.AsSpan().StartsWith(prefix))
                     break;
-                if (isFirstPage || !after.SequenceEqual(name))
+                if (isFirstPage || !afterName.SequenceEqual(name))
                     blobs.Add(new NamedBlob(name, Copy(versions, cursor.Value, cursor.IsOverflow)));
             }
             return blobs;

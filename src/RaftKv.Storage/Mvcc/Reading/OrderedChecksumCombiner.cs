@@ -12,30 +12,31 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class OrderedChecksumCombiner(long recordsMax)
 {
     private readonly List<RecordChecksum> _checksums = [];
-    private (long Revision, int Order) _lastAppended = (long.MinValue, 0);
-    private (long Revision, int Order) _cutoffPosition = (long.MaxValue, 0);
+    private (long Revision, int SubRevision) _lastAppendedPosition = (long.MinValue, 0);
+    private (long Revision, int SubRevision) _cutoffPosition = (long.MaxValue, 0);
 
     // A record's checksum. It implements IComparable, which sorts twice as fast as a separate comparer.
     private readonly record struct RecordChecksum(long Revision, int SubRevision, int Length, uint Checksum) : IComparable<RecordChecksum>
     {
-        public (long Revision, int Order) Position => (Revision, SubRevision);
+        public (long Revision, int SubRevision) Position => (Revision, SubRevision);
 
         public int CompareTo(RecordChecksum other) =>
             Revision != other.Revision ? Revision.CompareTo(other.Revision) : SubRevision.CompareTo(other.SubRevision);
     }
 
     /// <summary>Whether a record's revision and order fall within this pass.</summary>
-    public bool IsInPass((long Revision, int Order) position) => position.CompareTo(_lastAppended) > 0 && position.CompareTo(_cutoffPosition) <= 0;
+    public bool IsInCurrentPass((long Revision, int SubRevision) position) =>
+        position.CompareTo(_lastAppendedPosition) > 0 && position.CompareTo(_cutoffPosition) <= 0;
 
     /// <summary>Adds a record. Duplicates are ignored.</summary>
     /// <param name="position">The record's revision and order.</param>
     /// <param name="length">The record's length in bytes.</param>
     /// <param name="checksum">The record's CRC-32C.</param>
-    public void Add((long Revision, int Order) position, int length, uint checksum)
+    public void Add((long Revision, int SubRevision) position, int length, uint checksum)
     {
-        if (!IsInPass(position))
+        if (!IsInCurrentPass(position))
             return;
-        _checksums.Add(new RecordChecksum(position.Revision, position.Order, length, checksum));
+        _checksums.Add(new RecordChecksum(position.Revision, position.SubRevision, length, checksum));
         if (_checksums.Count < recordsMax)
             return;
         _checksums.Sort();
@@ -51,15 +52,15 @@ internal sealed class OrderedChecksumCombiner(long recordsMax)
         _checksums.Sort();
         foreach (RecordChecksum entry in _checksums)
         {
-            if (entry.Position == _lastAppended)
+            if (entry.Position == _lastAppendedPosition)
                 continue;
             checksum = ExtendWithZeros(checksum, entry.Length) ^ entry.Checksum;
-            _lastAppended = entry.Position;
+            _lastAppendedPosition = entry.Position;
         }
         _checksums.Clear();
-        bool more = _cutoffPosition.Revision != long.MaxValue;
+        bool needsAnotherPass = _cutoffPosition.Revision != long.MaxValue;
         _cutoffPosition = (long.MaxValue, 0);
-        return more;
+        return needsAnotherPass;
     }
 
     private static uint ExtendWithZeros(uint checksum, int bytes)

@@ -28,8 +28,8 @@ internal static class RangeKeyCounter
         if (interval.IsSingleKey)
             return versions.TryGetNewest(interval.Start.Span, out _) ? 1 : 0;
         TreeRoot keys = versions.Trees[MvccTreeId.Keys];
-        long end = interval.IsUnbounded ? keys.Count : TreeReader.Rank(versions.Reader, keys.Root, interval.End);
-        return Math.Max(0, end - TreeReader.Rank(versions.Reader, keys.Root, interval.Start.Span));
+        long endRank = interval.IsUnbounded ? keys.Count : TreeReader.Rank(versions.Reader, keys.Root, interval.End);
+        return Math.Max(0, endRank - TreeReader.Rank(versions.Reader, keys.Root, interval.Start.Span));
     }
 
     // Returns the keys created minus the keys deleted, from a change onward.
@@ -39,10 +39,10 @@ internal static class RangeKeyCounter
         var finder = new VersionFinder(versions);
         byte[] buffer = [];
         long netKeysAdded = 0;
-        for (bool more = changes.SeekAtLeast(from); more; more = changes.MoveNext())
+        for (bool hasChange = changes.SeekAtLeast(from); hasChange; hasChange = changes.MoveNext())
         {
             versions.Reader.Pin();
-            RevisionEntry change = RevisionEntry.Of(changes);
+            RevisionEntry change = RevisionEntry.FromCursor(changes);
             ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref buffer);
             if (!interval.Contains(key))
                 continue;
@@ -60,7 +60,7 @@ internal static class RangeKeyCounter
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         changes.CopyKey(position);
         (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
-        return finder.TryFind(key, subRevision > 0 ? (revision, subRevision - 1) : (revision - 1, int.MaxValue), out VersionRecord before)
-            && !before.IsDeletion;
+        return finder.TryFind(key, subRevision > 0 ? (revision, subRevision - 1) : (revision - 1, int.MaxValue), out VersionRecord previousVersion)
+            && !previousVersion.IsDeletion;
     }
 }

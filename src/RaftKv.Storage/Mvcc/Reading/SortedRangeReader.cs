@@ -16,17 +16,17 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
 
     public RangeResult Collect(KeyInterval interval)
     {
-        VersionCursor scan = versions.Scan(interval, revision);
+        VersionCursor cursor = versions.Scan(interval, revision);
         long valueBytesMax = query.KeysOnly && query.Target != RangeTarget.Value ? 0 : Math.Min(BufferedValueBytesMax, _bytesMax);
         var items = new List<KeyValue>();
         (long count, long keyBytes, long valueBytes) = (0, 0, 0);
-        while (scan.MoveNext())
+        while (cursor.MoveNext())
         {
             count++;
-            VersionRecord record = scan.Record;
+            VersionRecord record = cursor.Record;
             if (!query.PassesFilter(record.ModRevision, record.CreateRevision))
                 continue;
-            items.Add(versions.Materialize(scan.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
+            items.Add(versions.Materialize(cursor.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
             keyBytes += KeyBytes(items[^1]);
             valueBytes += items[^1].Value.Length;
             // Keep one pair beyond the limit, to detect that there are more.
@@ -57,10 +57,10 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
         {
             return [.. items.Order(comparer).Take((int)Math.Min(items.Count, countMax))];
         }
-        catch (InvalidOperationException wrapped) when (wrapped.InnerException is StorageException unreadable)
+        catch (InvalidOperationException sortError) when (sortError.InnerException is StorageException storageError)
         {
             // Rethrow the original error, which the sort wrapped because it came from the comparer.
-            throw unreadable;
+            throw storageError;
         }
     }
 
@@ -78,9 +78,9 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
         if (item.Value.Length == item.ValueLength)
             return item;
         versions.Reader.Pin();
-        VersionCursor scan = versions.Scan(new KeyInterval(item.Key, default), revision);
-        Invariant.Check(scan.MoveNext());
-        return versions.Materialize(scan.Key, scan.Record, keysOnly: false);
+        VersionCursor cursor = versions.Scan(new KeyInterval(item.Key, default), revision);
+        Invariant.Check(cursor.MoveNext());
+        return versions.Materialize(cursor.Key, cursor.Record, keysOnly: false);
     }
 
     private static KeyValue WithoutValue(KeyValue item) => item.Value.IsEmpty

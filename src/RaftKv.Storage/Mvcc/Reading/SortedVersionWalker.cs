@@ -29,14 +29,14 @@ internal sealed class SortedVersionWalker(VersionReader versions, long sortBytes
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         HistoryKeyCodec.WriteSuffix(position, firstRevision, 0);
         int count = 0;
-        for (bool found = changes.SeekAtLeast(position); found; found = changes.MoveNext())
+        for (bool hasChange = changes.SeekAtLeast(position); hasChange; hasChange = changes.MoveNext())
         {
             versions.Reader.Pin();
             changes.CopyKey(position);
             (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
             if (revision > lastRevision)
                 return;
-            RevisionEntry change = RevisionEntry.Of(changes);
+            RevisionEntry change = RevisionEntry.FromCursor(changes);
             ChangeKind kind = change.Kind;
             ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref _key);
             if (kind == ChangeKind.Delete)
@@ -49,7 +49,7 @@ internal sealed class SortedVersionWalker(VersionReader versions, long sortBytes
 
     private void WalkCompacted(long liveAtRevision, Visitor visit)
     {
-        for (CompactedVersionCursor scan = new(versions, liveAtRevision, sortBytesMax); scan.MoveNext();)
-            visit(scan.Key, scan.ReadRecord());
+        for (CompactedVersionCursor cursor = new(versions, liveAtRevision, sortBytesMax); cursor.MoveNext();)
+            visit(cursor.Key, cursor.ReadRecord());
     }
 }

@@ -11,7 +11,7 @@ internal sealed class SupersededVersionIndex
 {
     private readonly VersionReader _versions;
     private readonly VersionFinder _finder;
-    private readonly (long Revision, int Order, int Carrier)[] _changes = new (long, int, int)[256];
+    private readonly (long Revision, int SubRevision, int SuccessorIndexPlusOne)[] _changes = new (long, int, int)[256];
     private readonly int _count;
 
     /// <param name="versions">The view.</param>
@@ -22,14 +22,14 @@ internal sealed class SupersededVersionIndex
         var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         HistoryKeyCodec.WriteSuffix(position, from, 0);
-        for (bool found = changes.SeekAtLeast(position); found; found = changes.MoveNext())
+        for (bool hasChange = changes.SeekAtLeast(position); hasChange; hasChange = changes.MoveNext())
         {
             versions.Reader.Pin();
             changes.CopyKey(position);
             (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
-            RevisionEntry change = RevisionEntry.Of(changes);
+            RevisionEntry change = RevisionEntry.FromCursor(changes);
             if (change.HasPreviousVersion && IndexOf(change.PreviousVersion.Position) is >= 0 and var creatorIndex)
-                _changes[creatorIndex].Carrier = _count + 1;
+                _changes[creatorIndex].SuccessorIndexPlusOne = _count + 1;
             if (_count == _changes.Length)
                 Array.Resize(ref _changes, 2 * _count);
             _changes[_count++] = (revision, subRevision, 0);
@@ -41,36 +41,36 @@ internal sealed class SupersededVersionIndex
     /// <param name="key">Its key.</param>
     public VersionRecord Find(int changeIndex, ReadOnlySpan<byte> key)
     {
-        (long revision, int subRevision, int successorNumber) = _changes[changeIndex];
+        (long revision, int subRevision, int successorIndexPlusOne) = _changes[changeIndex];
         _versions.Reader.Pin();
-        VersionRecord found;
-        if (successorNumber > 0)
+        VersionRecord foundVersion;
+        if (successorIndexPlusOne > 0)
         {
             Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-            HistoryKeyCodec.WriteSuffix(position, _changes[successorNumber - 1].Revision, _changes[successorNumber - 1].Order);
+            HistoryKeyCodec.WriteSuffix(position, _changes[successorIndexPlusOne - 1].Revision, _changes[successorIndexPlusOne - 1].SubRevision);
             Invariant.Check(TreeReader.TryGet(
                 _versions.Reader, _versions.Trees[MvccTreeId.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isOverflow));
             return RevisionEntry.Parse(value, isOverflow).PreviousVersion;
         }
         // No later change stores the version, so it is either the newest version or in the history tree.
-        if (!_versions.TryGetNewest(key, out found) || found.Position != (revision, subRevision))
-            Invariant.Check(_finder.TryFind(key, (revision, subRevision), out found) && found.Position == (revision, subRevision));
-        return found;
+        if (!_versions.TryGetNewest(key, out foundVersion) || foundVersion.Position != (revision, subRevision))
+            Invariant.Check(_finder.TryFind(key, (revision, subRevision), out foundVersion) && foundVersion.Position == (revision, subRevision));
+        return foundVersion;
     }
 
     // Finds a change's position. It guesses before it searches, because most revisions have one change.
-    private int IndexOf((long Revision, int Order) position)
+    private int IndexOf((long Revision, int SubRevision) position)
     {
         if (_count == 0 || position.Revision < _changes[0].Revision)
             return -1;
-        long guess = position.Revision - _changes[0].Revision;
-        if (guess < _count && (_changes[guess].Revision, _changes[guess].Order) == position)
-            return (int)guess;
+        long guessedIndex = position.Revision - _changes[0].Revision;
+        if (guessedIndex < _count && (_changes[guessedIndex].Revision, _changes[guessedIndex].SubRevision) == position)
+            return (int)guessedIndex;
         (int low, int high) = (0, _count - 1);
         while (low <= high)
         {
             int middle = (low + high) / 2;
-            int comparison = (_changes[middle].Revision, _changes[middle].Order).CompareTo(position);
+            int comparison = (_changes[middle].Revision, _changes[middle].SubRevision).CompareTo(position);
             if (comparison == 0)
                 return middle;
             (low, high) = comparison < 0 ? (middle + 1, high) : (low, middle - 1);

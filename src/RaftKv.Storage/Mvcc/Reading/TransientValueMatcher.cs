@@ -21,10 +21,10 @@ internal sealed class TransientValueMatcher
     }
 
     /// <summary>Matches a version that is in the caller's own memory. Its value is read only if that decides the result.</summary>
-    public bool Match(TreeTransaction transaction, ReadOnlySpan<byte> key, in VersionRecord version)
-        => MatchesKey(key) && (Match(key, []) || Match(key, ReadValue(transaction, version)));
+    public bool IsTransient(TreeTransaction transaction, ReadOnlySpan<byte> key, in VersionRecord version)
+        => MatchesKey(key) && (IsTransient(key, []) || IsTransient(key, ReadValue(transaction, version)));
 
-    public bool Match(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public bool IsTransient(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         for (int i = 0; i < Rules.Count; i++)
         {

@@ -23,12 +23,12 @@ internal sealed class UnsortedVersionWalker(VersionReader versions)
 
     private void WalkNewest(long lastRevision, SortedVersionWalker.Visitor visit)
     {
-        VersionCursor newest = versions.Scan(new KeyInterval(default, new byte[1]), versions.Revision);
-        while (newest.MoveNext())
+        VersionCursor newestVersions = versions.Scan(new KeyInterval(default, new byte[1]), versions.Revision);
+        while (newestVersions.MoveNext())
         {
             versions.Reader.Pin();
-            if (newest.Record.ModRevision <= lastRevision)
-                visit(newest.Key, newest.Record);
+            if (newestVersions.Record.ModRevision <= lastRevision)
+                visit(newestVersions.Key, newestVersions.Record);
         }
     }
 
@@ -38,10 +38,10 @@ internal sealed class UnsortedVersionWalker(VersionReader versions)
         var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         HistoryKeyCodec.WriteSuffix(position, versions.CompactedRevision + 1, 0);
-        for (bool found = changes.SeekAtLeast(position); found; found = changes.MoveNext())
+        for (bool hasEntry = changes.SeekAtLeast(position); hasEntry; hasEntry = changes.MoveNext())
         {
             versions.Reader.Pin();
-            RevisionEntry change = RevisionEntry.Of(changes);
+            RevisionEntry change = RevisionEntry.FromCursor(changes);
             if (change.Kind != ChangeKind.Delete && !change.HasPreviousVersion)
                 continue;
             changes.CopyKey(position);
@@ -58,9 +58,9 @@ internal sealed class UnsortedVersionWalker(VersionReader versions)
     private void WalkHistory(long liveAtRevision, long lastRevision, SortedVersionWalker.Visitor visit)
     {
         var finder = new VersionFinder(versions);
-        (long Revision, int Order) livePosition = (liveAtRevision, int.MaxValue);
+        (long Revision, int SubRevision) livePosition = (liveAtRevision, int.MaxValue);
         var history = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.History].Root);
-        for (bool found = history.SeekFirst(); found; found = history.MoveNext())
+        for (bool hasEntry = history.SeekFirst(); hasEntry; hasEntry = history.MoveNext())
         {
             versions.Reader.Pin();
             // Skip chain anchors, which have no version, and deletions, which WalkChanges has visited.
@@ -72,7 +72,7 @@ internal sealed class UnsortedVersionWalker(VersionReader versions)
             key = key[..HistoryKeyCodec.ReadKey(historyKey[..history.CopyKey(historyKey)], key)];
             // Of a key's compacted versions, visit only the last. The sweep may not have removed the others yet.
             if (version.ModRevision > versions.CompactedRevision
-                || (finder.TryFind(key, livePosition, out VersionRecord live) && live.Position == version.Position))
+                || (finder.TryFind(key, livePosition, out VersionRecord liveVersion) && liveVersion.Position == version.Position))
                 visit(key, VersionRecord.Parse(history.Value, history.IsOverflow));
         }
     }

@@ -14,7 +14,7 @@ internal sealed class VersionCursor
     private readonly KeyInterval _interval;
     private readonly long _revision;
     private readonly TreeCursor _keys;
-    private readonly BufferedKeyCursor? _buffered;
+    private readonly BufferedKeyCursor? _bufferedKeys;
     private readonly TreeCursor? _history;
     private readonly VersionFinder? _finder;
     private byte[] _keyBuffer = new byte[64];
@@ -23,8 +23,8 @@ internal sealed class VersionCursor
     private int _recordLength;
     private bool _recordIsOverflow;
     private bool _isFromKeysTree;
-    private bool _started;
-    private bool _advanceKeys;
+    private bool _hasStarted;
+    private bool _mustAdvanceKeys;
     private int _keyLength;
 
     public VersionCursor(VersionReader versions, KeyInterval interval, long revision)
@@ -34,7 +34,7 @@ internal sealed class VersionCursor
         _revision = revision;
         _keys = new TreeCursor(_reader, versions.Trees[MvccTreeId.Keys].Root);
         if (BufferedVersionLookup.Count(versions.Trees) > 0)
-            _buffered = new BufferedKeyCursor(versions);
+            _bufferedKeys = new BufferedKeyCursor(versions);
         if (revision >= versions.Revision)
             return;
         _history = new TreeCursor(_reader, versions.Trees[MvccTreeId.History].Root);
@@ -69,30 +69,30 @@ internal sealed class VersionCursor
     private ReadOnlySpan<byte> GetNewestVersion(out bool isOverflow)
     {
         isOverflow = false;
-        if (_buffered is not null && _buffered.AdvanceTo(Key))
-            return _buffered.Version;
-        NodePage leaf = _keys.Entry(out int index);
+        if (_bufferedKeys is not null && _bufferedKeys.AdvanceTo(Key))
+            return _bufferedKeys.Version;
+        NodePage leaf = _keys.GetCurrentLeaf(out int index);
         isOverflow = (leaf.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0;
         return leaf.Value(index);
     }
 
     private bool MoveNextAtLatestRevision()
     {
-        bool found = _started ? _keys.MoveNext() : _keys.SeekAtLeast(_interval.Start.Span);
-        _started = true;
-        if (!found)
+        bool hasKey = _hasStarted ? _keys.MoveNext() : _keys.SeekAtLeast(_interval.Start.Span);
+        _hasStarted = true;
+        if (!hasKey)
             return false;
         _isFromKeysTree = true;
-        _keyLength = Copy(_keys, ref _keyBuffer);
+        _keyLength = CopyKey(_keys, ref _keyBuffer);
         return _interval.EndsAfter(Key);
     }
 
     private bool MoveNextAtPastRevision(TreeCursor history)
     {
-        if (!_started)
+        if (!_hasStarted)
             Start(history);
-        _started = true;
-        while (NextCandidate(history, out bool isInKeysTree))
+        _hasStarted = true;
+        while (MoveToNextCandidateKey(history, out bool isInKeysTree))
         {
             _reader.Pin();
             if (TryLoadVersion(_finder!, isInKeysTree))
@@ -109,19 +109,19 @@ internal sealed class VersionCursor
     }
 
     // Selects the smaller of the two cursors' keys. The history cursor skips that key's entries now, and the keys cursor advances on the next call.
-    private bool NextCandidate(TreeCursor history, out bool isInKeysTree)
+    private bool MoveToNextCandidateKey(TreeCursor history, out bool isInKeysTree)
     {
         isInKeysTree = _keys.IsValid;
-        if (_started && _advanceKeys)
+        if (_hasStarted && _mustAdvanceKeys)
         {
-            _advanceKeys = false;
+            _mustAdvanceKeys = false;
             isInKeysTree = _keys.MoveNext();
         }
         if (isInKeysTree)
-            _keyLength = Copy(_keys, ref _keyBuffer);
+            _keyLength = CopyKey(_keys, ref _keyBuffer);
         if (history.IsValid)
         {
-            int length = Copy(history, ref _historyKey);
+            int length = CopyKey(history, ref _historyKey);
             Span<byte> historyUserKey = stackalloc byte[length];
             historyUserKey = historyUserKey[..HistoryKeyCodec.ReadKey(_historyKey.AsSpan(0, length), historyUserKey)];
             int comparison = isInKeysTree ? historyUserKey.SequenceCompareTo(Key) : -1;
@@ -139,7 +139,7 @@ internal sealed class VersionCursor
         {
             return false;
         }
-        _advanceKeys = isInKeysTree;
+        _mustAdvanceKeys = isInKeysTree;
         return _interval.EndsAfter(Key);
     }
 
@@ -152,15 +152,16 @@ internal sealed class VersionCursor
 
     private bool TryLoadVersion(VersionFinder finder, bool isInKeysTree)
     {
-        (long Revision, int Order)? newest = null;
+        (long Revision, int SubRevision)? newestPosition = null;
         if (isInKeysTree)
         {
             VersionRecord record = VersionRecord.Parse(GetNewestVersion(out bool isOverflow), isOverflow);
             if (record.ModRevision <= _revision)
                 return SetCurrent(record);
-            newest = record.Position;
+            newestPosition = record.Position;
         }
-        return finder.TryFindBefore(Key, newest, (_revision, int.MaxValue), out VersionRecord older) && !older.IsDeletion && SetCurrent(older);
+        return finder.TryFindBefore(Key, newestPosition, (_revision, int.MaxValue), out VersionRecord olderVersion) && !olderVersion.IsDeletion
+            && SetCurrent(olderVersion);
     }
 
     // Encodes a key for the history tree, and leaves room for the suffix.
@@ -170,9 +171,9 @@ internal sealed class VersionCursor
         return HistoryKeyCodec.WriteUserKey(_historyKey, key);
     }
 
-    private static unsafe int Copy(TreeCursor cursor, ref byte[] buffer)
+    private static unsafe int CopyKey(TreeCursor cursor, ref byte[] buffer)
     {
-        NodePage leaf = cursor.Entry(out int index);
+        NodePage leaf = cursor.GetCurrentLeaf(out int index);
         int length = leaf.KeyLength(index);
         fixed (byte* key = ScratchBuffer.Reserve(ref buffer, length))
         {

@@ -22,7 +22,7 @@ internal sealed class VersionFinder(VersionReader versions)
 
     /// <summary>Finds a key's last version or tombstone at or before a position. The record is valid until the reader's next access.</summary>
     /// <returns>False if there is none, or if it has been removed.</returns>
-    public bool TryFind(ReadOnlySpan<byte> key, (long Revision, int Order) position, out VersionRecord record)
+    public bool TryFind(ReadOnlySpan<byte> key, (long Revision, int SubRevision) position, out VersionRecord record)
     {
         bool exists = versions.TryGetNewest(key, out record);
         if (exists && record.Position.CompareTo(position) <= 0)
@@ -32,64 +32,67 @@ internal sealed class VersionFinder(VersionReader versions)
 
     /// <summary>Like <see cref="TryFind"/>, for a key whose newest version is known to be after the position.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="newest">The position of the key's newest version, or null if the key is deleted.</param>
+    /// <param name="newestPosition">The position of the key's newest version, or null if the key is deleted.</param>
     /// <param name="position">The latest position to accept.</param>
     /// <param name="record">The version that was found.</param>
-    public bool TryFindBefore(ReadOnlySpan<byte> key, (long Revision, int Order)? newest, (long Revision, int Order) position,
+    public bool TryFindBefore(ReadOnlySpan<byte> key, (long Revision, int SubRevision)? newestPosition, (long Revision, int SubRevision) position,
         out VersionRecord record)
     {
-        if (versions.Format >= StoreFormat.EmbeddedPreviousVersions)
+        if (versions.FormatVersion >= StoreFormat.EmbeddedPreviousVersions)
         {
-            if (newest is not null && TryFollowChain(newest.Value, position, StepsFromNewestMax, out record))
+            if (newestPosition is not null && TryFollowChain(newestPosition.Value, position, StepsFromNewestMax, out record))
                 return true;
-            if (FirstAfter(key, position, newest) is { } later && TryFollowChain(later, position, int.MaxValue, out record))
+            if (FirstPositionAfter(key, position, newestPosition) is { } laterPosition
+                && TryFollowChain(laterPosition, position, int.MaxValue, out record))
                 return true;
         }
-        bool found = VersionReader.SeekHistory(_history, key, position.Revision, position.Order, exact: false) && !_history.Value.IsEmpty;
-        record = found ? VersionRecord.Parse(_history.Value, _history.IsOverflow) : default;
-        return found;
+        bool hasEntry = VersionReader.SeekHistory(_history, key, position.Revision, position.SubRevision, exact: false) && !_history.Value.IsEmpty;
+        record = hasEntry ? VersionRecord.Parse(_history.Value, _history.IsOverflow) : default;
+        return hasEntry;
     }
 
     // Returns the position of the key's first history entry after a position, or of its newest version if there is no such entry.
-    private (long Revision, int Order)? FirstAfter(ReadOnlySpan<byte> key, (long Revision, int Order) position, (long Revision, int Order)? newest)
+    private (long Revision, int SubRevision)? FirstPositionAfter(
+        ReadOnlySpan<byte> key, (long Revision, int SubRevision) position, (long Revision, int SubRevision)? newestPosition)
     {
         ScratchBuffer.Reserve(ref _historyKey, 2 * HistoryKeyCodec.Length(key.Length));
-        int length = HistoryKeyCodec.Write(_historyKey, key, position.Revision, position.Order);
+        int length = HistoryKeyCodec.Write(_historyKey, key, position.Revision, position.SubRevision);
         Span<byte> seekKey = _historyKey.AsSpan(0, length);
-        bool found = _history.SeekAtLeast(seekKey);
-        Span<byte> other = _historyKey.AsSpan(length, length);
-        while (found && _history.KeyLength == length)
+        bool hasEntry = _history.SeekAtLeast(seekKey);
+        Span<byte> foundKey = _historyKey.AsSpan(length, length);
+        while (hasEntry && _history.KeyLength == length)
         {
-            _history.CopyKey(other);
-            if (!other[..^HistoryKeyCodec.SuffixBytes].SequenceEqual(seekKey[..^HistoryKeyCodec.SuffixBytes]))
+            _history.CopyKey(foundKey);
+            if (!foundKey[..^HistoryKeyCodec.SuffixBytes].SequenceEqual(seekKey[..^HistoryKeyCodec.SuffixBytes]))
                 break;
-            (long Revision, int Order) later = HistoryKeyCodec.ReadSuffix(other[^HistoryKeyCodec.SuffixBytes..]);
-            if (later.CompareTo(position) > 0)
-                return later;
-            found = _history.MoveNext();
+            (long Revision, int SubRevision) laterPosition = HistoryKeyCodec.ReadSuffix(foundKey[^HistoryKeyCodec.SuffixBytes..]);
+            if (laterPosition.CompareTo(position) > 0)
+                return laterPosition;
+            hasEntry = _history.MoveNext();
         }
-        return newest;
+        return newestPosition;
     }
 
     // Follows replaced versions backward from a later change until it reaches the position. Returns false if the chain continues in the history tree,
     // ends, or exceeds the step limit.
-    private bool TryFollowChain((long Revision, int Order) from, (long Revision, int Order) position, int stepsMax, out VersionRecord record)
+    private bool TryFollowChain(
+        (long Revision, int SubRevision) startPosition, (long Revision, int SubRevision) position, int stepsMax, out VersionRecord record)
     {
-        PagePointer revisions = versions.Trees[MvccTreeId.Revisions].Root;
+        PagePointer revisionsRoot = versions.Trees[MvccTreeId.Revisions].Root;
         Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         for (int steps = 0; steps < stepsMax; steps++)
         {
             versions.Reader.Pin();
-            HistoryKeyCodec.WriteSuffix(changeKey, from.Revision, from.Order);
-            Invariant.Check(TreeReader.TryGet(versions.Reader, revisions, changeKey, out ReadOnlySpan<byte> value, out bool isOverflow));
+            HistoryKeyCodec.WriteSuffix(changeKey, startPosition.Revision, startPosition.SubRevision);
+            Invariant.Check(TreeReader.TryGet(versions.Reader, revisionsRoot, changeKey, out ReadOnlySpan<byte> value, out bool isOverflow));
             RevisionEntry change = RevisionEntry.Parse(value, isOverflow);
             if (!change.HasPreviousVersion)
                 break;
             record = change.PreviousVersion;
             if (record.Position.CompareTo(position) <= 0)
                 return true;
-            Invariant.Check(record.Position.CompareTo(from) < 0);
-            from = record.Position;
+            Invariant.Check(record.Position.CompareTo(startPosition) < 0);
+            startPosition = record.Position;
         }
         record = default;
         return false;

@@ -17,7 +17,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     public long CompactedRevision => metaFields[MvccMetaField.CompactedRevision];
 
     /// <summary>Format of the store, see <see cref="StoreFormat"/>.</summary>
-    public int Format => MetaPage.VersionOf(metaFields);
+    public int FormatVersion => MetaPage.FormatVersionOf(metaFields);
 
     public RevisionStatus StatusOf(long revision)
         => revision > Revision ? RevisionStatus.Future : revision < CompactedRevision ? RevisionStatus.Compacted : RevisionStatus.Ok;
@@ -25,13 +25,13 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <summary>Gets a key's newest version without copying it from its page.</summary>
     public bool TryGetNewest(ReadOnlySpan<byte> key, out VersionRecord record)
     {
-        bool found = TryGetStored(key, out ReadOnlySpan<byte> value, out bool isOverflow);
-        record = found ? VersionRecord.Parse(value, isOverflow) : default;
-        return found;
+        bool keyExists = TryGetStoredBytes(key, out ReadOnlySpan<byte> value, out bool isOverflow);
+        record = keyExists ? VersionRecord.Parse(value, isOverflow) : default;
+        return keyExists;
     }
 
     /// <summary>Like <see cref="TryGetNewest"/>, but does not parse the version.</summary>
-    public bool TryGetStored(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
+    public bool TryGetStoredBytes(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
     {
         isOverflow = false;
         return BufferedVersionLookup.TryGet(reader, trees, key, out value)
@@ -44,7 +44,9 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         reader.Pin();
         try
         {
-            return TryGetNewest(key, out VersionRecord found) ? new(found.CreateRevision, found.ModRevision, found.Version, found.Lease) : default;
+            return TryGetNewest(key, out VersionRecord newestVersion)
+                ? new(newestVersion.CreateRevision, newestVersion.ModRevision, newestVersion.Version, newestVersion.LeaseId)
+                : default;
         }
         finally
         {
@@ -105,7 +107,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             Order = version.SubRevision,
             CreateRevision = version.CreateRevision,
             Version = version.Version,
-            Lease = version.Lease,
+            Lease = version.LeaseId,
         };
     }
 
@@ -122,29 +124,29 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     // Reads a range in key order.
     private RangeResult ReadRange(RangeQuery query, KeyInterval interval, long revision)
     {
-        VersionCursor scan = Scan(interval, revision);
+        VersionCursor cursor = Scan(interval, revision);
         long limit = query.Limit > 0 ? query.Limit : long.MaxValue;
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
         var items = new List<KeyValue>();
         Memory<byte> buffer = query.Buffer;
         OverflowBatchReader? overflowReader = null;
         long count = 0;
-        while (scan.MoveNext())
+        while (cursor.MoveNext())
         {
             count++;
-            VersionRecord record = scan.Record;
+            VersionRecord record = cursor.Record;
             if (!query.PassesFilter(record.ModRevision, record.CreateRevision))
                 continue;
-            bytesLeft -= RangeResult.PairBytes + scan.Key.Length + (query.KeysOnly ? 0 : record.ValueLength);
+            bytesLeft -= RangeResult.PairBytes + cursor.Key.Length + (query.KeysOnly ? 0 : record.ValueLength);
             if (items.Count == limit || (bytesLeft < 0 && items.Count > 0))
             {
                 overflowReader?.Finish();
-                long total = query.SkipsCount ? items.Count : RangeKeyCounter.CountAtRevision(this, interval, revision);
-                return new RangeResult(RevisionStatus.Ok, items, total, more: true) { IsCut = items.Count < limit };
+                long totalCount = query.SkipsCount ? items.Count : RangeKeyCounter.CountAtRevision(this, interval, revision);
+                return new RangeResult(RevisionStatus.Ok, items, totalCount, more: true) { IsCut = items.Count < limit };
             }
             if (!query.KeysOnly && IsUncompressedOverflow(record))
                 overflowReader ??= new OverflowBatchReader(store.File);
-            items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer, overflowReader));
+            items.Add(Materialize(cursor.Key, record, query.KeysOnly, ref buffer, overflowReader));
         }
         overflowReader?.Finish();
         return new RangeResult(RevisionStatus.Ok, items, count, more: false);
@@ -171,7 +173,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             overflowReader.Add(OverflowReference.ReadFromEnd(record.Value), bytes[key.Length..]);
         else if (!keysOnly)
             record.CopyValue(reader, trees, bytes.Span[key.Length..]);
-        return new KeyValue(bytes[..key.Length], bytes[key.Length..], record.CreateRevision, record.ModRevision, record.Version, record.Lease)
+        return new KeyValue(bytes[..key.Length], bytes[key.Length..], record.CreateRevision, record.ModRevision, record.Version, record.LeaseId)
         {
             ValueLength = valueLength,
         };
@@ -192,9 +194,9 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         HistoryKeyCodec.Write(seekKey, key, revision, subRevision);
         if (!cursor.SeekAtMost(seekKey) || cursor.KeyLength != seekKey.Length)
             return false;
-        Span<byte> found = stackalloc byte[seekKey.Length];
-        cursor.CopyKey(found);
+        Span<byte> foundKey = stackalloc byte[seekKey.Length];
+        cursor.CopyKey(foundKey);
         int comparedLength = exact ? seekKey.Length : seekKey.Length - HistoryKeyCodec.SuffixBytes;
-        return found[..comparedLength].SequenceEqual(seekKey[..comparedLength]);
+        return foundKey[..comparedLength].SequenceEqual(seekKey[..comparedLength]);
     }
 }

@@ -21,25 +21,25 @@ internal static class HistoryKeyCodec
 
     public static int Write(Span<byte> destination, ReadOnlySpan<byte> key, long revision, int subRevision)
     {
-        int at = WriteUserKey(destination, key);
-        WriteSuffix(destination[at..], revision, subRevision);
-        return at + SuffixBytes;
+        int offset = WriteUserKey(destination, key);
+        WriteSuffix(destination[offset..], revision, subRevision);
+        return offset + SuffixBytes;
     }
 
     public static int WriteUserKey(Span<byte> destination, ReadOnlySpan<byte> key)
     {
-        int at = 0;
+        int offset = 0;
         while (key.Length > GroupBytes)
         {
-            key[..GroupBytes].CopyTo(destination[at..]);
-            destination[at + GroupBytes] = ContinuationMarker;
+            key[..GroupBytes].CopyTo(destination[offset..]);
+            destination[offset + GroupBytes] = ContinuationMarker;
             key = key[GroupBytes..];
-            at += GroupBytes + 1;
+            offset += GroupBytes + 1;
         }
-        destination.Slice(at, GroupBytes).Clear();
-        key.CopyTo(destination[at..]);
-        destination[at + GroupBytes] = (byte)key.Length;
-        return at + GroupBytes + 1;
+        destination.Slice(offset, GroupBytes).Clear();
+        key.CopyTo(destination[offset..]);
+        destination[offset + GroupBytes] = (byte)key.Length;
+        return offset + GroupBytes + 1;
     }
 
     public static void WriteSuffix(Span<byte> destination, long revision, int subRevision)
@@ -48,29 +48,29 @@ internal static class HistoryKeyCodec
         BinaryPrimitives.WriteInt32BigEndian(destination[8..], subRevision);
     }
 
-    public static (long Revision, int Order) ReadSuffix(ReadOnlySpan<byte> suffix)
+    public static (long Revision, int SubRevision) ReadSuffix(ReadOnlySpan<byte> suffix)
         => (BinaryPrimitives.ReadInt64BigEndian(suffix), BinaryPrimitives.ReadInt32BigEndian(suffix[8..]));
 
     /// <summary>Whether bytes from an untrusted source are a key of the history tree.</summary>
     public static bool IsValid(ReadOnlySpan<byte> historyKey)
     {
-        int at = GroupBytes;
-        while (at < historyKey.Length && historyKey[at] == ContinuationMarker)
-            at += GroupBytes + 1;
-        return at + 1 + SuffixBytes == historyKey.Length && historyKey[at] <= GroupBytes;
+        int offset = GroupBytes;
+        while (offset < historyKey.Length && historyKey[offset] == ContinuationMarker)
+            offset += GroupBytes + 1;
+        return offset + 1 + SuffixBytes == historyKey.Length && historyKey[offset] <= GroupBytes;
     }
 
     /// <summary>Decodes the user key, and returns its length.</summary>
     public static int ReadKey(ReadOnlySpan<byte> historyKey, Span<byte> destination)
     {
         int length = 0;
-        for (int at = 0; ; at += GroupBytes + 1)
+        for (int offset = 0; ; offset += GroupBytes + 1)
         {
-            byte mark = historyKey[at + GroupBytes];
-            int count = Math.Min((int)mark, GroupBytes);
-            historyKey.Slice(at, count).CopyTo(destination[length..]);
+            byte groupMarker = historyKey[offset + GroupBytes];
+            int count = Math.Min((int)groupMarker, GroupBytes);
+            historyKey.Slice(offset, count).CopyTo(destination[length..]);
             length += count;
-            if (mark != ContinuationMarker)
+            if (groupMarker != ContinuationMarker)
                 return length;
         }
     }

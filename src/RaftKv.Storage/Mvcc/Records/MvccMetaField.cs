@@ -15,10 +15,10 @@ internal static class MvccMetaField
     public const int AppliedIndex = 5;
 
     /// <summary>The target revision of the running sweep. No sweep is running unless this exceeds <see cref="SweptRevision"/>.</summary>
-    public const int SweepTarget = 7;
+    public const int SweepTargetRevision = 7;
 
     /// <summary>The revision that the sweep has reached. The sweep of format 2 runs from newer to older revisions.</summary>
-    public const int SweepCursor = 8;
+    public const int SweepCursorRevision = 8;
 
     /// <summary>The order that the sweep has reached within that revision.</summary>
     public const int SweepCursorSubRevision = 9;

@@ -33,11 +33,11 @@ internal readonly ref struct RevisionEntry
         if (!UsesEmbeddingFormat)
             return;
         int length = _key[0] & 0x7F;
-        int at = 1;
+        int offset = 1;
         if (_key[0] > 0x7F)
-            length |= _key[at++] << 7;
-        _previousVersion = _key[(at + length)..];
-        _key = _key.Slice(at, length);
+            length |= _key[offset++] << 7;
+        _previousVersion = _key[(offset + length)..];
+        _key = _key.Slice(offset, length);
     }
 
     public ChangeKind Kind => (ChangeKind)(_flags & KindMask);
@@ -65,12 +65,13 @@ internal readonly ref struct RevisionEntry
     public static bool IsWellFormed(ReadOnlySpan<byte> value) => value switch
     {
         [var flags, ..] when (flags & EmbeddingFormatFlag) == 0 => true,
-        [_, <= 0x7F and var length, .. var rest] => length <= rest.Length,
-        [_, var low, var high, .. var rest] => ((low & 0x7F) | (high << 7)) <= rest.Length,
+        [_, <= 0x7F and var length, .. var remainingBytes] => length <= remainingBytes.Length,
+        [_, var lengthLowByte, var lengthHighByte, .. var remainingBytes] =>
+            ((lengthLowByte & 0x7F) | (lengthHighByte << 7)) <= remainingBytes.Length,
         _ => false,
     };
 
-    public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsOverflow);
+    public static RevisionEntry FromCursor(TreeCursor revisions) => new(revisions.Value, revisions.IsOverflow);
 
     /// <summary>Copies the key into a buffer, which grows as needed. For the plain form, this may begin a new access of the reader.</summary>
     public ReadOnlySpan<byte> CopyKey(PageReader reader, TreeRoot[] trees, ref byte[] buffer)
@@ -91,7 +92,7 @@ internal readonly ref struct RevisionEntry
         bool isOverflow = 1 + key.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKeyCodec.SuffixBytes);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         HistoryKeyCodec.WriteSuffix(position, revision, subRevision);
-        Span<byte> entry = stackalloc byte[1 + (isOverflow ? OverflowReference.Bytes : key.Length)];
+        Span<byte> entry = stackalloc byte[1 + (isOverflow ? OverflowReference.SizeBytes : key.Length)];
         entry[0] = (byte)kind;
         if (isOverflow)
             store.Writer.WriteValue(transaction, key).Write(entry[1..]);
@@ -109,18 +110,18 @@ internal readonly ref struct RevisionEntry
     /// <param name="previousVersion">The version replaced, as it is stored; empty for none.</param>
     /// <param name="isOverflow">Whether the replaced value is in an overflow run. The entry takes ownership of that run.</param>
     public static void PutWithPrevious(
-        TreeStore store, TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        (long Revision, int Order) position, ReadOnlySpan<byte> previousVersion, bool isOverflow)
+        TreeStore store, TreeTransaction transaction, (ChangeKind Kind, bool IsChainAnchor) change, ReadOnlySpan<byte> key,
+        (long Revision, int SubRevision) position, ReadOnlySpan<byte> previousVersion, bool isOverflow)
     {
         Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-        HistoryKeyCodec.WriteSuffix(changeKey, position.Revision, position.Order);
+        HistoryKeyCodec.WriteSuffix(changeKey, position.Revision, position.SubRevision);
         Span<byte> entry = stackalloc byte[HeaderBytesMax + key.Length + previousVersion.Length];
         int length = WriteWithPrevious(entry, change, key, previousVersion);
         store.Writer.Put(transaction, MvccTreeId.Revisions, changeKey, entry[..length], isOverflow);
     }
 
     /// <summary>Writes the carrying form, and returns its length.</summary>
-    public static int WriteWithPrevious(Span<byte> destination, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
+    public static int WriteWithPrevious(Span<byte> destination, (ChangeKind Kind, bool IsChainAnchor) change, ReadOnlySpan<byte> key,
         ReadOnlySpan<byte> previousVersion)
     {
         int length = WriteEmbeddingHeader(destination, change, key.Length);
@@ -131,9 +132,9 @@ internal readonly ref struct RevisionEntry
     }
 
     /// <summary>Writes the carrying form's header, and returns its length. The key and the replaced version follow it.</summary>
-    public static int WriteEmbeddingHeader(Span<byte> destination, (ChangeKind Kind, bool IsMilestone) change, int keyLength)
+    public static int WriteEmbeddingHeader(Span<byte> destination, (ChangeKind Kind, bool IsChainAnchor) change, int keyLength)
     {
-        destination[0] = (byte)((byte)change.Kind | EmbeddingFormatFlag | (change.IsMilestone ? ChainAnchorFlag : 0));
+        destination[0] = (byte)((byte)change.Kind | EmbeddingFormatFlag | (change.IsChainAnchor ? ChainAnchorFlag : 0));
         int length = 1;
         if (keyLength > 0x7F)
             destination[length++] = (byte)(keyLength | 0x80);

@@ -10,7 +10,7 @@ internal static class StoreFormat
     public const int EmbeddedPreviousVersions = 3;
 
     /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="BufferedVersionWriter"/>.</summary>
-    public const int Buffered = 4;
+    public const int BufferedVersions = 4;
 
     /// <summary>A value that does not fit its cell may be compressed, and may share pages with other values.</summary>
     public const int PackedValues = Pages.MetaPage.PackedValuesVersion;

@@ -12,7 +12,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal readonly ref struct VersionRecord
 {
-    private const int VarintCount = 5;
+    private const int HeaderVarintCount = 5;
 
     /// <summary>The maximum size of the five varints.</summary>
     public const int HeaderBytesMax = 10 + 5 + 10 + 10 + 10;
@@ -25,7 +25,7 @@ internal readonly ref struct VersionRecord
 
     public long Version { get; init; }
 
-    public long Lease { get; init; }
+    public long LeaseId { get; init; }
 
     /// <summary>The value's bytes, or its <see cref="ValueReference"/> if <see cref="IsOverflow"/> is set.</summary>
     public ReadOnlySpan<byte> Value { get; init; }
@@ -35,22 +35,22 @@ internal readonly ref struct VersionRecord
     public bool IsDeletion => Version == 0;
 
     /// <summary>The version's position (revision and order), which identifies and orders the versions of a key.</summary>
-    public (long Revision, int Order) Position => (ModRevision, SubRevision);
+    public (long Revision, int SubRevision) Position => (ModRevision, SubRevision);
 
     public static VersionRecord Parse(ReadOnlySpan<byte> bytes, bool isOverflow)
     {
-        long mod = ReadVarint(ref bytes);
+        long modRevision = ReadVarint(ref bytes);
         int subRevision = (int)ReadVarint(ref bytes);
-        long create = mod - ReadVarint(ref bytes);
+        long createRevision = modRevision - ReadVarint(ref bytes);
         long version = ReadVarint(ref bytes);
         ulong lease = (ulong)ReadVarint(ref bytes);
         return new VersionRecord
         {
-            ModRevision = mod,
+            ModRevision = modRevision,
             SubRevision = subRevision,
-            CreateRevision = version == 0 ? 0 : create,
+            CreateRevision = version == 0 ? 0 : createRevision,
             Version = version,
-            Lease = (long)(lease >> 1) ^ -(long)(lease & 1),
+            LeaseId = (long)(lease >> 1) ^ -(long)(lease & 1),
             Value = bytes,
             IsOverflow = isOverflow,
         };
@@ -62,42 +62,42 @@ internal readonly ref struct VersionRecord
         if (Vector128.IsHardwareAccelerated && bytes.Length >= Vector128<byte>.Count)
         {
             // Each varint ends with a byte whose top bit is clear. The value starts after the fifth such byte.
-            uint ends = ~Vector128.Create(bytes).ExtractMostSignificantBits() & 0xFFFF;
-            for (int number = 1; number < VarintCount; number++)
-                ends &= ends - 1;
-            if (ends != 0)
-                return bytes[(BitOperations.TrailingZeroCount(ends) + 1)..];
+            uint varintEndMask = ~Vector128.Create(bytes).ExtractMostSignificantBits() & 0xFFFF;
+            for (int varintIndex = 1; varintIndex < HeaderVarintCount; varintIndex++)
+                varintEndMask &= varintEndMask - 1;
+            if (varintEndMask != 0)
+                return bytes[(BitOperations.TrailingZeroCount(varintEndMask) + 1)..];
         }
-        for (int number = 0; number < VarintCount; number++)
+        for (int varintIndex = 0; varintIndex < HeaderVarintCount; varintIndex++)
             ReadVarint(ref bytes);
         return bytes;
     }
 
     /// <summary>Returns only the lease of a stored version.</summary>
-    public static long LeaseOf(ReadOnlySpan<byte> bytes)
+    public static long LeaseIdOf(ReadOnlySpan<byte> bytes)
     {
         // The lease is the last varint, and only the value 0 ends with a zero byte.
-        return bytes[bytes.Length - ValueOf(bytes).Length - 1] == 0 ? 0 : Parse(bytes, isOverflow: false).Lease;
+        return bytes[bytes.Length - ValueOf(bytes).Length - 1] == 0 ? 0 : Parse(bytes, isOverflow: false).LeaseId;
     }
 
     /// <summary>Writes a deletion and returns the length.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static int WriteDeletion(Span<byte> destination, long revision, int subRevision)
     {
-        int at = Varints.Write(destination, (ulong)revision);
-        at += Varints.Write(destination[at..], (ulong)subRevision);
-        destination[at] = destination[at + 1] = destination[at + 2] = 0;
-        return at + 3;
+        int offset = Varints.Write(destination, (ulong)revision);
+        offset += Varints.Write(destination[offset..], (ulong)subRevision);
+        destination[offset] = destination[offset + 1] = destination[offset + 2] = 0;
+        return offset + 3;
     }
 
     /// <summary>Writes everything but the value and returns the length.</summary>
     public int WriteHeader(Span<byte> destination)
     {
-        int at = Varints.Write(destination, (ulong)ModRevision);
-        at += Varints.Write(destination[at..], (ulong)SubRevision);
-        at += Varints.Write(destination[at..], IsDeletion ? 0 : (ulong)(ModRevision - CreateRevision));
-        at += Varints.Write(destination[at..], (ulong)Version);
-        return at + Varints.Write(destination[at..], (ulong)((Lease << 1) ^ (Lease >> 63)));
+        int offset = Varints.Write(destination, (ulong)ModRevision);
+        offset += Varints.Write(destination[offset..], (ulong)SubRevision);
+        offset += Varints.Write(destination[offset..], IsDeletion ? 0 : (ulong)(ModRevision - CreateRevision));
+        offset += Varints.Write(destination[offset..], (ulong)Version);
+        return offset + Varints.Write(destination[offset..], (ulong)((LeaseId << 1) ^ (LeaseId >> 63)));
     }
 
     /// <summary>Writes the record as it is stored and returns the length.</summary>
@@ -121,9 +121,9 @@ internal readonly ref struct VersionRecord
         ulong number = 0;
         for (int i = 0; i < 10; i++)
         {
-            byte part = bytes[i];
-            number |= (ulong)(part & 0x7F) << (7 * i);
-            if (part < 0x80)
+            byte currentByte = bytes[i];
+            number |= (ulong)(currentByte & 0x7F) << (7 * i);
+            if (currentByte < 0x80)
             {
                 bytes = bytes[(i + 1)..];
                 return (long)number;

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Mvcc;
 /// Finds the waiting versions in a damaged file. If it cannot tell whether a key has a waiting version, the key is lost, because its leaf may be
 /// stale.
 /// </summary>
-internal sealed class BufferedVersionSalvager(SalvageTreeWalker walk, MetaPage meta)
+internal sealed class BufferedVersionSalvager(SalvageTreeWalker walker, MetaPage meta)
 {
     /// <summary>Replaces a leaf's version with the key's waiting version, if it has one. Returns false if the key is lost.</summary>
     public bool TryTakeNewest(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
@@ -16,10 +16,10 @@ internal sealed class BufferedVersionSalvager(SalvageTreeWalker walk, MetaPage m
             return false;
         if (generation is null)
             return true;
-        if (!TryFind(meta.Trees[MvccTreeId.BufferedVersions].Root, [.. generation, .. key], key, out byte[]? buffered))
+        if (!TryFind(meta.Trees[MvccTreeId.BufferedVersions].Root, [.. generation, .. key], key, out byte[]? bufferedVersion))
             return false;
-        Invariant.Check(buffered is not null);
-        version = buffered;
+        Invariant.Check(bufferedVersion is not null);
+        version = bufferedVersion;
         return true;
     }
 
@@ -27,29 +27,29 @@ internal sealed class BufferedVersionSalvager(SalvageTreeWalker walk, MetaPage m
     /// <param name="file">The damaged file.</param>
     /// <param name="meta">The checkpoint.</param>
     /// <param name="losses">The losses so far. Recovered keys are subtracted from them.</param>
-    /// <param name="copy">The copy, which has all other keys.</param>
-    public static void RecoverLostKeys(PageFile file, MetaPage meta, List<StoreSalvageLoss> losses, SalvagedStoreWriter copy)
+    /// <param name="storeWriter">The copy, which has all other keys.</param>
+    public static void RecoverLostKeys(PageFile file, MetaPage meta, List<StoreSalvageLoss> losses, SalvagedStoreWriter storeWriter)
     {
         // Discard this walk's losses, because they are already reported.
-        var walk = new SalvageTreeWalker(file, []);
-        var buffered = new BufferedVersionSalvager(walk, meta);
-        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.BufferedKeys], RecoverLostKeys);
-        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.OlderBufferedKeys], RecoverLostKeys);
+        var walker = new SalvageTreeWalker(file, []);
+        var salvager = new BufferedVersionSalvager(walker, meta);
+        walker.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.BufferedKeys], RecoverLostKeys);
+        walker.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.OlderBufferedKeys], RecoverLostKeys);
 
         void RecoverLostKeys(ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation, byte[]? overflowValue)
         {
-            int index = Find(losses, key);
+            int index = FindLossIndex(losses, key);
             ReadOnlySpan<byte> version = default;
-            if (index < 0 || copy.HasKey(key) || !buffered.TryTakeNewest(key, ref version))
+            if (index < 0 || storeWriter.HasKey(key) || !salvager.TryTakeNewest(key, ref version))
                 return;
-            copy.PutKey(key, version, null);
+            storeWriter.PutKey(key, version, null);
             losses[index] = losses[index] with { Entries = losses[index].Entries - 1 };
             if (losses[index].Entries == 0)
                 losses.RemoveAt(index);
         }
     }
 
-    private static int Find(List<StoreSalvageLoss> losses, ReadOnlySpan<byte> key)
+    private static int FindLossIndex(List<StoreSalvageLoss> losses, ReadOnlySpan<byte> key)
     {
         for (int i = 0; i < losses.Count; i++)
         {
@@ -66,9 +66,9 @@ internal sealed class BufferedVersionSalvager(SalvageTreeWalker walk, MetaPage m
     // Looks up a key. Returns false if a page on the path is unreadable. The value is null if the tree does not contain the key.
     private bool TryFind(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
     {
-        if (walk.TryFind(pointer, key, out value) is not var (page, reason))
+        if (walker.TryFind(pointer, key, out value) is not var (page, reason))
             return true;
-        walk.ReportLostKey(page, userKey, reason);
+        walker.ReportLostKey(page, userKey, reason);
         return false;
     }
 }

@@ -35,11 +35,11 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     }
 
     // Visits a subtree. The bounds are the separators around its page, and an empty bound is unknown.
-    private void Visit(StoreSalvagePart part, PagePointer pointer, int level, long entries, byte[] low, byte[] high, EntryVisitor visit)
+    private void Visit(StoreSalvagePart part, PagePointer pointer, int level, long entryCount, byte[] lowKey, byte[] highKey, EntryVisitor visit)
     {
         if (TryLoad(pointer, level, out string defect) is not byte[] bytes)
         {
-            ReportLoss(part, pointer.Page, entries, low, high, defect);
+            ReportLoss(part, pointer.Page, entryCount, lowKey, highKey, defect);
             return;
         }
         fixed (byte* address = bytes)
@@ -48,15 +48,15 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
             for (int i = 0; i < page.Count; i++)
             {
                 string reason = "";
-                byte[]? key = i == 0 && !page.IsLeaf ? low : TryReadKey(page, i, out reason);
-                byte[] end = i + 1 < page.Count ? TryReadKey(page, i + 1, out _) ?? high : high;
+                byte[]? key = i == 0 && !page.IsLeaf ? lowKey : TryReadKey(page, i, out reason);
+                byte[] endKey = i + 1 < page.Count ? TryReadKey(page, i + 1, out _) ?? highKey : highKey;
                 if (!page.IsLeaf)
-                    Visit(part, page.Child(i), page.Level - 1, page.SubtreeEntryCount(i), key ?? low, end, visit);
+                    Visit(part, page.Child(i), page.Level - 1, page.SubtreeEntryCount(i), key ?? lowKey, endKey, visit);
                 else if (key is not null)
                     VisitEntry(part, page, i, key, visit);
                 else
-                    ReportLoss(part, page.GetKeyOverflow(i).Page, 1, low, end, reason);
-                low = key is null ? low : page.IsLeaf ? [.. key, 0] : key;
+                    ReportLoss(part, page.GetKeyOverflow(i).Page, 1, lowKey, endKey, reason);
+                lowKey = key is null ? lowKey : page.IsLeaf ? [.. key, 0] : key;
             }
         }
     }
@@ -77,12 +77,12 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         damage = (value.IsFragmented ? fragmentRoot.Page : value.Overflow.Page, "");
         try
         {
-            byte[]? stored = value.IsFragmented ? TryReadFragments(value, ref damage) : TryReadOverflow(value.Overflow, out damage.Reason);
-            if (stored is null || !value.IsCompressed)
-                return stored;
-            var plain = new byte[value.Length];
-            TreeValueReader.Decompress(file, fragmentRoot, value, stored, plain);
-            return plain;
+            byte[]? storedBytes = value.IsFragmented ? TryReadFragments(value, ref damage) : TryReadOverflow(value.Overflow, out damage.Reason);
+            if (storedBytes is null || !value.IsCompressed)
+                return storedBytes;
+            var decompressedBytes = new byte[value.Length];
+            TreeValueReader.Decompress(file, fragmentRoot, value, storedBytes, decompressedBytes);
+            return decompressedBytes;
         }
         catch (StorageCorruptException exception)
         {
@@ -93,21 +93,21 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
 
     private byte[]? TryReadFragments(ValueReference value, ref (uint Page, string Reason) damage)
     {
-        var stored = new byte[value.StoredLength];
+        var storedBytes = new byte[value.StoredLength];
         Span<byte> key = stackalloc byte[ValueFragmentTree.KeyBytes];
-        for (int done = 0; done < stored.Length;)
+        for (int copiedBytes = 0; copiedBytes < storedBytes.Length;)
         {
-            ValueFragmentTree.WriteKey(key, value.Location + done);
-            if (TryFind(fragmentRoot, key, out byte[]? fragment) is { } unreadable)
+            ValueFragmentTree.WriteKey(key, value.Location + copiedBytes);
+            if (TryFind(fragmentRoot, key, out byte[]? fragment) is { } unreadablePage)
             {
-                damage = unreadable;
+                damage = unreadablePage;
                 return null;
             }
-            ValueFragmentTree.Verify(file, fragmentRoot, value, done, fragment?.Length ?? 0);
-            fragment!.CopyTo(stored, done);
-            done += fragment.Length;
+            ValueFragmentTree.Verify(file, fragmentRoot, value, copiedBytes, fragment?.Length ?? 0);
+            fragment!.CopyTo(storedBytes, copiedBytes);
+            copiedBytes += fragment.Length;
         }
-        return stored;
+        return storedBytes;
     }
 
     /// <summary>Looks up a key. The value is null if the tree does not contain the key.</summary>
@@ -117,18 +117,18 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         value = null;
         for (int level = -1; !pointer.IsNone;)
         {
-            ref CachedPage cached = ref _cache[pointer.Page % CacheSize];
-            if (cached.Page != pointer.Page)
-                cached = new CachedPage(pointer.Page, TryLoad(pointer, level, out string reason), reason);
-            if (cached.Bytes is null)
-                return (pointer.Page, cached.Reason);
-            fixed (byte* address = cached.Bytes)
+            ref CachedPage cachedPage = ref _cache[pointer.Page % CacheSize];
+            if (cachedPage.Page != pointer.Page)
+                cachedPage = new CachedPage(pointer.Page, TryLoad(pointer, level, out string reason), reason);
+            if (cachedPage.Bytes is null)
+                return (pointer.Page, cachedPage.Reason);
+            fixed (byte* address = cachedPage.Bytes)
             {
                 var page = new NodePage(address);
                 if (page.IsLeaf)
                 {
-                    int index = page.LowerBound(key, file, out bool found);
-                    value = found ? page.Value(index).ToArray() : null;
+                    int index = page.LowerBound(key, file, out bool isExactMatch);
+                    value = isExactMatch ? page.Value(index).ToArray() : null;
                     return null;
                 }
                 level = page.Level - 1;
@@ -185,39 +185,39 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     /// <summary>Records that a key's newest version was lost with a page. Consecutive keys from the same page are reported as one loss.</summary>
     public void ReportLostKey(uint page, ReadOnlySpan<byte> key, string reason)
     {
-        byte[] end = [.. key, 0];
-        if (losses.Count > 0 && losses[^1] is { Part: StoreSalvagePart.Keys } last && last.Page == page)
-            losses[^1] = last with { EndKey = end, Entries = last.Entries + 1 };
+        byte[] endKey = [.. key, 0];
+        if (losses.Count > 0 && losses[^1] is { Part: StoreSalvagePart.Keys } lastLoss && lastLoss.Page == page)
+            losses[^1] = lastLoss with { EndKey = endKey, Entries = lastLoss.Entries + 1 };
         else
-            ReportLoss(StoreSalvagePart.Keys, page, 1, key.ToArray(), end, reason);
+            ReportLoss(StoreSalvagePart.Keys, page, 1, key.ToArray(), endKey, reason);
     }
 
-    private void ReportLoss(StoreSalvagePart part, uint page, long entries, byte[] low, byte[] high, string reason)
+    private void ReportLoss(StoreSalvagePart part, uint page, long entryCount, byte[] lowKey, byte[] highKey, string reason)
     {
         if (part == StoreSalvagePart.History)
         {
             // Trailing zeros in the low bound may be padding. If the high bound has a complete key, that key's earlier versions are in the lost
             // range.
-            low = UserKey(low, out _).AsSpan().TrimEnd((byte)0).ToArray();
-            high = UserKey(high, out bool isComplete);
-            high = isComplete ? [.. high, 0] : high;
+            lowKey = DecodeUserKey(lowKey, out _).AsSpan().TrimEnd((byte)0).ToArray();
+            highKey = DecodeUserKey(highKey, out bool isComplete);
+            highKey = isComplete ? [.. highKey, 0] : highKey;
         }
         if (part == StoreSalvagePart.Changes)
-            low = high = [];
-        losses.Add(new StoreSalvageLoss(part, file.Name, file.OffsetOf(page), page, low, high, entries, reason));
+            lowKey = highKey = [];
+        losses.Add(new StoreSalvageLoss(part, file.Name, file.OffsetOf(page), page, lowKey, highKey, entryCount, reason));
     }
 
     // Decodes the user key from a separator, which may be truncated anywhere. Also reports whether the user key is complete.
-    private static byte[] UserKey(ReadOnlySpan<byte> historyKey, out bool isComplete)
+    private static byte[] DecodeUserKey(ReadOnlySpan<byte> historyKey, out bool isComplete)
     {
         const int group = 8;
         var key = new List<byte>();
         isComplete = false;
         while (!isComplete && historyKey.Length > group)
         {
-            byte mark = historyKey[group];
-            isComplete = mark <= group;
-            key.AddRange(historyKey[..Math.Min((int)mark, group)]);
+            byte groupMarker = historyKey[group];
+            isComplete = groupMarker <= group;
+            key.AddRange(historyKey[..Math.Min((int)groupMarker, group)]);
             historyKey = historyKey[(group + 1)..];
         }
         if (!isComplete)

@@ -18,7 +18,7 @@ internal sealed class SalvagedStoreWriter : IDisposable
     private readonly byte[] _cell;
     private readonly byte[] _key;
     private TreeTransaction _transaction;
-    private bool _writing;
+    private bool _isTransactionOpen;
     private int _entryCount;
 
     /// <summary>Begins a copy.</summary>
@@ -36,7 +36,7 @@ internal sealed class SalvagedStoreWriter : IDisposable
         _key = new byte[LeaseIndex.LeaseIdBytes + MvccStore.KeyBytesMax];
         _transaction = _store.BeginWrite();
         _transaction.MetaFields[MetaPage.FormatVersionField] = source.MetaFields[MetaPage.FormatVersionField];
-        _writing = true;
+        _isTransactionOpen = true;
     }
 
     /// <summary>Keys put so far.</summary>
@@ -45,9 +45,9 @@ internal sealed class SalvagedStoreWriter : IDisposable
     public bool HasKey(ReadOnlySpan<byte> key)
     {
         _transaction.Reader.Pin();
-        bool found = TreeReader.TryGet(_transaction.Reader, _transaction.Trees[MvccTreeId.Keys].Root, key, out _, out _);
+        bool keyExists = TreeReader.TryGet(_transaction.Reader, _transaction.Trees[MvccTreeId.Keys].Root, key, out _, out _);
         _transaction.Reader.Unpin();
-        return found;
+        return keyExists;
     }
 
     public void PutKey(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? overflowValue)
@@ -55,8 +55,8 @@ internal sealed class SalvagedStoreWriter : IDisposable
         VersionRecord record = VersionRecord.Parse(value, overflowValue is not null);
         Put(MvccTreeId.Keys, key, value, overflowValue);
         PutRevision(key, record);
-        if (record.Lease != 0)
-            Put(MvccTreeId.Leases, _key.AsSpan(0, LeaseIndex.WriteKey(_key, record.Lease, key)), default, null);
+        if (record.LeaseId != 0)
+            Put(MvccTreeId.Leases, _key.AsSpan(0, LeaseIndex.WriteKey(_key, record.LeaseId, key)), default, null);
         EndEntry();
     }
 
@@ -87,7 +87,7 @@ internal sealed class SalvagedStoreWriter : IDisposable
         metaFields.AsSpan(0, MetaPage.OverflowPagesField).CopyTo(_transaction.MetaFields);
         _transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
         _store.Commit(_transaction);
-        _writing = false;
+        _isTransactionOpen = false;
         _store.Checkpoint();
         return new StoreIntegrityChecker(_store).Run();
     }
@@ -102,16 +102,16 @@ internal sealed class SalvagedStoreWriter : IDisposable
         _transaction.EndChange();
     }
 
-    private void Put(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? overflowValue)
+    private void Put(int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? overflowValue)
     {
         _transaction.BeginChange(usesReserve: false);
         if (overflowValue is not null)
         {
             value.CopyTo(_cell);
-            _store.Writer.WriteValue(_transaction, overflowValue).Write(_cell.AsSpan(value.Length - OverflowReference.Bytes));
+            _store.Writer.WriteValue(_transaction, overflowValue).Write(_cell.AsSpan(value.Length - OverflowReference.SizeBytes));
             value = _cell.AsSpan(0, value.Length);
         }
-        _store.Writer.Put(_transaction, tree, key, value, overflowValue is not null);
+        _store.Writer.Put(_transaction, treeId, key, value, overflowValue is not null);
         _transaction.EndChange();
     }
 
@@ -120,16 +120,16 @@ internal sealed class SalvagedStoreWriter : IDisposable
         if (++_entryCount % EntriesPerBatch != 0)
             return;
         _store.Commit(_transaction);
-        _writing = false;
-        if (_store.Cache.Dirty.Bytes > CacheBytes / 2)
+        _isTransactionOpen = false;
+        if (_store.Cache.DirtyPages.Bytes > CacheBytes / 2)
             _store.Checkpoint();
         _transaction = _store.BeginWrite();
-        _writing = true;
+        _isTransactionOpen = true;
     }
 
     public void Dispose()
     {
-        if (_writing)
+        if (_isTransactionOpen)
             _store.Rollback(_transaction);
         _store.Dispose();
     }

@@ -35,12 +35,12 @@ public static class StoreSalvage
         if (target.Exists(MvccStore.FileName))
             throw new ArgumentException($"{target.Path} holds a store already.", nameof(target));
         var initialLosses = new List<StoreSalvageLoss>();
-        using UncompressedStoreDirectory expanded = UncompressedStoreDirectory.Open(
+        using UncompressedStoreDirectory uncompressedDirectory = UncompressedStoreDirectory.Open(
             damaged, (damage, tree) => initialLosses.Add(CreateBlockLoss(damage, tree)));
-        using IStorageFile file = expanded.Files.Open(MvccStore.FileName);
+        using IStorageFile file = uncompressedDirectory.Files.Open(MvccStore.FileName);
         bool hasAllVersions = initialLosses.TrueForAll(loss => loss.Part == StoreSalvagePart.Blobs);
         MetaPage meta = ChooseCheckpoint(file, initialLosses);
-        var counter = new EntryCounter(meta, progress);
+        var counter = new SalvageProgressCounter(meta, progress);
         StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, initialLosses, target, counter, keepsHistory: true) : null)
             ?? Copy(file, meta, initialLosses, target, counter, keepsHistory: false)!;
         TemporaryFile.Commit(target, TemporaryName, MvccStore.FileName, overwrite: false);
@@ -49,72 +49,72 @@ public static class StoreSalvage
 
     // Makes one attempt to copy. Returns null if the history should be kept but a version is lost.
     private static StoreSalvageReport? Copy(IStorageFile file, MetaPage meta, List<StoreSalvageLoss> initialLosses, IStorageDirectory target,
-        EntryCounter counter, bool keepsHistory)
+        SalvageProgressCounter counter, bool keepsHistory)
     {
         counter.Restart();
         if (target.Exists(TemporaryName))
             target.Delete(TemporaryName);
         List<StoreSalvageLoss> losses = [.. initialLosses];
-        var walk = new SalvageTreeWalker(new PageFile(file, meta.PageSizeBytes), losses, meta.Trees[MetaPage.FragmentTree].Root);
+        var walker = new SalvageTreeWalker(new PageFile(file, meta.PageSizeBytes), losses, meta.Trees[MetaPage.FragmentTreeId].Root);
         var metaFields = (long[])meta.MetaFields.Clone();
         long revision = metaFields[MvccMetaField.Revision] + 1;
-        bool keepsChanges = keepsHistory && MetaPage.VersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions;
-        using var copy = new SalvagedStoreWriter(target, TemporaryName, meta, rebuildsRevisions: !keepsChanges);
-        var buffered = new BufferedVersionSalvager(walk, meta);
-        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.Keys], (key, value, overflowValue) =>
+        bool keepsChanges = keepsHistory && MetaPage.FormatVersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions;
+        using var storeWriter = new SalvagedStoreWriter(target, TemporaryName, meta, rebuildsRevisions: !keepsChanges);
+        var bufferedVersionSalvager = new BufferedVersionSalvager(walker, meta);
+        walker.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.Keys], (key, value, overflowValue) =>
         {
-            counter.Add();
-            if (buffered.TryTakeNewest(key, ref value))
-                copy.PutKey(key, value, overflowValue);
+            counter.CountEntry();
+            if (bufferedVersionSalvager.TryTakeNewest(key, ref value))
+                storeWriter.PutKey(key, value, overflowValue);
         });
         if (losses.Count > initialLosses.Count)
-            BufferedVersionSalvager.RecoverLostKeys(walk.File, meta, losses, copy);
-        walk.Walk(StoreSalvagePart.History, meta.Trees[MvccTreeId.History], (key, value, overflowValue) =>
+            BufferedVersionSalvager.RecoverLostKeys(walker.File, meta, losses, storeWriter);
+        walker.Walk(StoreSalvagePart.History, meta.Trees[MvccTreeId.History], (key, value, overflowValue) =>
         {
-            counter.Add();
+            counter.CountEntry();
             if (keepsHistory || IsDeletionAt(revision, value, overflowValue))
-                copy.PutHistory(key, value, overflowValue);
+                storeWriter.PutHistory(key, value, overflowValue);
         });
-        if (MetaPage.VersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions)
+        if (MetaPage.FormatVersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions)
         {
-            walk.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTreeId.Revisions], (position, value, overflowValue) =>
+            walker.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTreeId.Revisions], (position, value, overflowValue) =>
             {
-                counter.Add();
+                counter.CountEntry();
                 if (keepsHistory)
-                    copy.PutChange(position, value, overflowValue);
+                    storeWriter.PutChange(position, value, overflowValue);
             });
         }
         if (keepsHistory && losses.Count > initialLosses.Count)
             return null;
-        walk.Walk(StoreSalvagePart.Blobs, meta.Trees[MvccTreeId.Blobs], copy.PutBlob);
+        walker.Walk(StoreSalvagePart.Blobs, meta.Trees[MvccTreeId.Blobs], storeWriter.PutBlob);
         if (!keepsHistory)
         {
             metaFields[MvccMetaField.CompactedRevision] = metaFields[MvccMetaField.SweptRevision] = revision;
             metaFields[MvccMetaField.EmbeddedVersionCount] = 0;
         }
-        long keys = copy.KeyCount;
-        CheckReport check = copy.Complete(metaFields);
-        if (!check.IsClean)
-            throw new StorageCorruptException(TemporaryName, 0, $"the new file is damaged: {check.Defects[0]}");
+        long keys = storeWriter.KeyCount;
+        CheckReport checkReport = storeWriter.Complete(metaFields);
+        if (!checkReport.IsClean)
+            throw new StorageCorruptException(TemporaryName, 0, $"the new file is damaged: {checkReport.Defects[0]}");
         var position = new StorePosition(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]);
         return new StoreSalvageReport(position, revision, keys, keepsHistory, losses);
     }
 
-    private sealed class EntryCounter(MetaPage meta, Action<StoreProgress>? progress)
+    private sealed class SalvageProgressCounter(MetaPage meta, Action<StoreProgress>? progress)
     {
         private const int EntriesPerReport = 10_000;
 
-        private readonly long _entries = meta.Trees[MvccTreeId.Keys].Count + meta.Trees[MvccTreeId.History].Count
-            + (MetaPage.VersionOf(meta.MetaFields) >= StoreFormat.EmbeddedPreviousVersions ? meta.Trees[MvccTreeId.Revisions].Count : 0);
+        private readonly long _totalEntryCount = meta.Trees[MvccTreeId.Keys].Count + meta.Trees[MvccTreeId.History].Count
+            + (MetaPage.FormatVersionOf(meta.MetaFields) >= StoreFormat.EmbeddedPreviousVersions ? meta.Trees[MvccTreeId.Revisions].Count : 0);
 
-        private long _done;
+        private long _processedEntryCount;
 
-        public void Restart() => _done = 0;
+        public void Restart() => _processedEntryCount = 0;
 
-        public void Add()
+        public void CountEntry()
         {
-            if (++_done % EntriesPerReport == 0)
-                progress?.Invoke(new StoreProgress(_done, _entries));
+            if (++_processedEntryCount % EntriesPerReport == 0)
+                progress?.Invoke(new StoreProgress(_processedEntryCount, _totalEntryCount));
         }
     }
 
@@ -129,44 +129,44 @@ public static class StoreSalvage
 
     private static MetaPage ChooseCheckpoint(IStorageFile file, List<StoreSalvageLoss> initialLosses)
     {
-        List<MetaPage> metas = ReadMetas(file, initialLosses);
-        if (metas.Count == 0)
+        List<MetaPage> metaPages = ReadMetaPages(file, initialLosses);
+        if (metaPages.Count == 0)
             throw new StorageCorruptException(file.Name, 0, "both meta pages are invalid");
         var newerCheckpointLosses = new List<StoreSalvageLoss>();
-        foreach (MetaPage meta in metas.OrderByDescending(meta => meta.Sequence))
+        foreach (MetaPage meta in metaPages.OrderByDescending(meta => meta.CheckpointSequence))
         {
-            var pages = new PageFile(file, meta.PageSizeBytes);
-            var walk = new SalvageTreeWalker(pages, []);
+            var pageFile = new PageFile(file, meta.PageSizeBytes);
+            var walker = new SalvageTreeWalker(pageFile, []);
             PagePointer root = meta.Trees[MvccTreeId.Keys].Root;
-            if (walk.CanRead(root, out string reason) && walk.CanRead(root = meta.Trees[MetaPage.FragmentTree].Root, out reason))
+            if (walker.CanRead(root, out string reason) && walker.CanRead(root = meta.Trees[MetaPage.FragmentTreeId].Root, out reason))
             {
                 initialLosses.AddRange(newerCheckpointLosses);
                 return meta;
             }
-            newerCheckpointLosses.Add(CheckpointLoss(file, pages.OffsetOf(root.Page), root.Page, reason));
+            newerCheckpointLosses.Add(CreateCheckpointLoss(file, pageFile.OffsetOf(root.Page), root.Page, reason));
         }
-        return metas.MaxBy(meta => meta.Sequence)!;
+        return metaPages.MaxBy(meta => meta.CheckpointSequence)!;
     }
 
-    private static List<MetaPage> ReadMetas(IStorageFile file, List<StoreSalvageLoss> initialLosses)
+    private static List<MetaPage> ReadMetaPages(IStorageFile file, List<StoreSalvageLoss> initialLosses)
     {
-        var metas = new List<MetaPage>();
+        var metaPages = new List<MetaPage>();
         bool isUnwritten = false;
         for (int slot = 0; slot < 2; slot++)
         {
-            var bytes = new byte[MetaPage.Bytes];
+            var bytes = new byte[MetaPage.SizeBytes];
             long offset = (long)slot * MetaPage.SlotBytes;
             string? reason = TryRead(file, offset, bytes);
             isUnwritten |= reason is null && !bytes.AsSpan().ContainsAnyExcept((byte)0);
-            if (MetaPage.TryRead(bytes, file.Name, offset) is { } meta && meta.Sequence % 2 == slot)
-                metas.Add(meta);
+            if (MetaPage.TryRead(bytes, file.Name, offset) is { } meta && meta.CheckpointSequence % 2 == slot)
+                metaPages.Add(meta);
             else
-                initialLosses.Add(CheckpointLoss(file, offset, 0, reason ?? "the meta page is invalid"));
+                initialLosses.Add(CreateCheckpointLoss(file, offset, 0, reason ?? "the meta page is invalid"));
         }
         // A new file has written only one of its two meta slots, so the other slot is not a loss.
-        if (isUnwritten && metas is [{ Sequence: 1 }])
+        if (isUnwritten && metaPages is [{ CheckpointSequence: 1 }])
             initialLosses.Clear();
-        return metas;
+        return metaPages;
     }
 
     private static string? TryRead(IStorageFile file, long offset, Span<byte> destination)
@@ -195,6 +195,6 @@ public static class StoreSalvage
         return new StoreSalvageLoss(part, damage.File, damage.Offset, 0, default, default, 0, damage.Message);
     }
 
-    private static StoreSalvageLoss CheckpointLoss(IStorageFile file, long offset, uint page, string reason)
+    private static StoreSalvageLoss CreateCheckpointLoss(IStorageFile file, long offset, uint page, string reason)
         => new(StoreSalvagePart.Checkpoint, file.Name, offset, page, default, default, 0, reason);
 }

@@ -14,7 +14,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <para>Keys move from the BufferedKeys tree to the OlderBufferedKeys tree in the same way. BufferedKeys stays small, so checkpoints write little of
 /// it, and each page of OlderBufferedKeys receives many keys at once.</para>
 /// </remarks>
-internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWriter buffered)
+internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWriter bufferedWriter)
 {
     // The average number of waiting versions per leaf. A leaf has twice as many when the round reaches it.
     private const int BufferedVersionsPerLeaf = 3;
@@ -22,13 +22,13 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     // At most one in this many keys has a waiting version, because reading such a key costs an extra page.
     private const int KeysPerBufferedVersionMin = 4;
 
-    private readonly List<MovedEntry> _moved = [];
+    private readonly List<MovedEntry> _entriesToMove = [];
     private byte[] _bytes = [];
     private int _length;
     private readonly Queue<MergeRound> _generationStarts = [];   // the round's state at each change of generation
     private MergeRound _round = new(0, [], -1, -1);
     private MergeRound _pendingRound;                    // the round's state after the current slice commits
-    private byte[] _moveResumeKey = [];          // where MoveNames continues
+    private byte[] _moveResumeKey = [];          // where MoveRecentKeys continues
 
     // The location of a key in the buffer. The value to put follows the key.
     private readonly record struct MovedEntry(int Start, int KeyLength, int Length);
@@ -50,9 +50,9 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
         if (count == 0)
             return trees[MvccTreeId.BufferedVersions].Count > 0;
         long keys = trees[MvccTreeId.Keys].Count;
-        long countMax = buffered.LeavesFitInMemory(keys)
+        long countMax = bufferedWriter.LeavesFitInMemory(keys)
             ? 0
-            : Math.Min(keys / KeysPerBufferedVersionMin, Math.Max(1, buffered.EstimateLeaves(keys)) * BufferedVersionsPerLeaf);
+            : Math.Min(keys / KeysPerBufferedVersionMin, Math.Max(1, bufferedWriter.EstimateLeafCount(keys)) * BufferedVersionsPerLeaf);
         return count > countMax || _round.DropGenerationsBefore >= 0;
     }
 
@@ -76,86 +76,86 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     }
 
     /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
-    public void Advance()
+    public void OnStepCommitted()
     {
         if (_pendingRound.Generation != _round.Generation)
             _generationStarts.Enqueue(_pendingRound);
         _round = _pendingRound;
-        while (_generationStarts.TryPeek(out MergeRound start) && _round.IsFullRoundAfter(start))
+        while (_generationStarts.TryPeek(out MergeRound generationStart) && _round.IsFullRoundAfter(generationStart))
             _round = _round with { DropGenerationsBefore = Math.Max(_round.DropGenerationsBefore, _generationStarts.Dequeue().Generation) };
     }
 
-    private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTreeId.BufferedKeys].Count > buffered.RecentKeysMax;
+    private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTreeId.BufferedKeys].Count > bufferedWriter.RecentKeysMax;
 
     private MergeRound Merge(TreeTransaction transaction, VersionReader versions, int versionsMax)
     {
         var keys = new BufferedKeyCursor(versions);
-        for (Begin(keys, versions, _round.Position); keys.IsValid && _moved.Count < versionsMax; keys.MoveNext())
+        for (BeginCollecting(keys, versions, _round.Position); keys.IsValid && _entriesToMove.Count < versionsMax; keys.MoveNext())
         {
             versions.Reader.Pin();
-            Add(keys.Key, keys.Version);
+            CollectEntry(keys.Key, keys.Version);
         }
-        if (_moved.Count == 0)
+        if (_entriesToMove.Count == 0)
             return _round with { Number = _round.Number + 1, Position = [] };
-        Put(transaction, MvccTreeId.Keys);
-        buffered.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
-        byte[] end = EndKey();
-        buffered.RemoveKeys(transaction, Key(_moved[0]), end);
+        PutCollectedEntries(transaction, MvccTreeId.Keys);
+        bufferedWriter.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
+        byte[] endKey = EndKey();
+        bufferedWriter.RemoveKeys(transaction, Key(_entriesToMove[0]), endKey);
         transaction.EndChange();
-        return _round with { Position = end };
+        return _round with { Position = endKey };
     }
 
     private void MoveRecentKeys(TreeTransaction transaction, VersionReader versions, int keysMax)
     {
         var keys = new BufferedKeyCursor(versions, recentOnly: true);
-        for (Begin(keys, versions, _moveResumeKey); keys.IsValid && _moved.Count < keysMax; keys.MoveNext())
+        for (BeginCollecting(keys, versions, _moveResumeKey); keys.IsValid && _entriesToMove.Count < keysMax; keys.MoveNext())
         {
             versions.Reader.Pin();
-            Add(keys.Key, keys.Generation);
+            CollectEntry(keys.Key, keys.Generation);
         }
         _moveResumeKey = [];
-        if (_moved.Count == 0)
+        if (_entriesToMove.Count == 0)
             return;
-        Put(transaction, MvccTreeId.OlderBufferedKeys);
+        PutCollectedEntries(transaction, MvccTreeId.OlderBufferedKeys);
         _moveResumeKey = EndKey();
-        buffered.RemoveKeys(transaction, MvccTreeId.BufferedKeys, Key(_moved[0]), _moveResumeKey);
+        bufferedWriter.RemoveKeys(transaction, MvccTreeId.BufferedKeys, Key(_entriesToMove[0]), _moveResumeKey);
         transaction.EndChange();
     }
 
-    private void Begin(BufferedKeyCursor keys, VersionReader versions, byte[] position)
+    private void BeginCollecting(BufferedKeyCursor keys, VersionReader versions, byte[] position)
     {
-        _moved.Clear();
+        _entriesToMove.Clear();
         _length = 0;
         versions.Reader.Pin();
         keys.SeekAtLeast(position);
     }
 
-    private void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private void CollectEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         int length = key.Length + value.Length;
         if (_length + length > _bytes.Length)
             Array.Resize(ref _bytes, Math.Max(_length + length, 2 * _bytes.Length));
         key.CopyTo(_bytes.AsSpan(_length));
         value.CopyTo(_bytes.AsSpan(_length + key.Length));
-        _moved.Add(new MovedEntry(_length, key.Length, value.Length));
+        _entriesToMove.Add(new MovedEntry(_length, key.Length, value.Length));
         _length += length;
     }
 
     // Puts the collected entries into a tree. It begins a change, which the caller must end.
-    private void Put(TreeTransaction transaction, int tree)
+    private void PutCollectedEntries(TreeTransaction transaction, int treeId)
     {
         transaction.BeginChange(usesReserve: false);
-        foreach (MovedEntry moved in _moved)
+        foreach (MovedEntry moved in _entriesToMove)
         {
             transaction.Reader.Pin();
-            store.Writer.Put(transaction, tree, Key(moved), _bytes.AsSpan(moved.Start + moved.KeyLength, moved.Length), isOverflow: false);
+            store.Writer.Put(transaction, treeId, Key(moved), _bytes.AsSpan(moved.Start + moved.KeyLength, moved.Length), isOverflow: false);
         }
     }
 
     private ReadOnlySpan<byte> Key(MovedEntry moved) => _bytes.AsSpan(moved.Start, moved.KeyLength);
 
     // The successor of the last key.
-    private byte[] EndKey() => [.. Key(_moved[^1]), 0];
+    private byte[] EndKey() => [.. Key(_entriesToMove[^1]), 0];
 
     // Drops the oldest unused generation, or returns false if there is none. It drops only one, so that the writer is not blocked for long.
     private bool DropGeneration(TreeTransaction transaction, VersionReader versions)
@@ -165,10 +165,10 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
         uint generation = cursor.SeekFirst() ? BinaryPrimitives.ReadUInt32BigEndian(cursor.CopyKey()) : uint.MaxValue;
         if (generation >= _round.DropGenerationsBefore)
             return false;
-        Span<byte> end = stackalloc byte[BufferedVersionLookup.GenerationBytes];
-        BinaryPrimitives.WriteUInt32BigEndian(end, generation + 1);
+        Span<byte> endKey = stackalloc byte[BufferedVersionLookup.GenerationBytes];
+        BinaryPrimitives.WriteUInt32BigEndian(endKey, generation + 1);
         transaction.BeginChange(usesReserve: true);
-        store.Writer.DeleteRange(transaction, MvccTreeId.BufferedVersions, default, end, isUnbounded: false);
+        store.Writer.DeleteRange(transaction, MvccTreeId.BufferedVersions, default, endKey, isUnbounded: false);
         transaction.EndChange();
         return true;
     }

@@ -20,7 +20,7 @@ internal sealed class ChangeCompactor(VersionWriter writer)
     /// <summary>A slice ends early when its keys reach this total size.</summary>
     public const int KeyBytesPerStepMax = 1 << 20;
 
-    private readonly List<RemovedChange> _removedWithHistory = [];
+    private readonly List<RemovedChange> _removedChangesWithHistory = [];
     private byte[] _keys = [];
     private byte[] _key = [];
     private int _keysLength;
@@ -33,9 +33,9 @@ internal sealed class ChangeCompactor(VersionWriter writer)
     {
         long[] metaFields = versions.MetaFields;
         long compactedRevision = metaFields[MvccMetaField.CompactedRevision];
-        int remaining = changesMax - RemoveOldChanges(transaction, versions, changesMax);
-        if (remaining > 0 && _keysLength < KeyBytesPerStepMax && StripOldVersions(transaction, versions, remaining))
-            metaFields[MvccMetaField.SweptRevision] = metaFields[MvccMetaField.SweepTarget] = compactedRevision;
+        int changesLeft = changesMax - RemoveOldChanges(transaction, versions, changesMax);
+        if (changesLeft > 0 && _keysLength < KeyBytesPerStepMax && StripOldVersions(transaction, versions, changesLeft))
+            metaFields[MvccMetaField.SweptRevision] = metaFields[MvccMetaField.SweepTargetRevision] = compactedRevision;
     }
 
     // Removes changes before the compacted revision, oldest first. Returns how many it removed.
@@ -43,45 +43,45 @@ internal sealed class ChangeCompactor(VersionWriter writer)
     {
         long compactedRevision = versions.CompactedRevision;
         long sweptRevision = versions.MetaFields[MvccMetaField.SweptRevision];
-        _removedWithHistory.Clear();
+        _removedChangesWithHistory.Clear();
         _keysLength = 0;
         versions.Reader.Pin();
         var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         int count = 0;
-        int embeddedCount = 0;
-        bool found = revisions.SeekFirst();
-        if (found)
+        int embeddedVersionCount = 0;
+        bool hasChange = revisions.SeekFirst();
+        if (hasChange)
         {
             revisions.CopyKey(position);
             if (compactedRevision - HistoryKeyCodec.ReadSuffix(position).Revision > RevisionsBehindMax)
                 changesMax = (int)Math.Min(2L * changesMax, int.MaxValue);
         }
-        for (; found; found = revisions.MoveNext())
+        for (; hasChange; hasChange = revisions.MoveNext())
         {
             versions.Reader.Pin();
             revisions.CopyKey(position);
             (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
             if (revision >= compactedRevision || count == changesMax || _keysLength >= KeyBytesPerStepMax)
                 break;
-            RevisionEntry entry = RevisionEntry.Of(revisions);
-            embeddedCount += entry.HasPreviousVersion ? 1 : 0;
+            RevisionEntry entry = RevisionEntry.FromCursor(revisions);
+            embeddedVersionCount += entry.HasPreviousVersion ? 1 : 0;
             // Format 2 keeps the change that created a live version, even after an earlier sweep removed the version that it replaced.
             bool hasHistory = entry.UsesEmbeddingFormat ? entry.Kind == ChangeKind.Delete || entry.IsChainAnchor : revision >= sweptRevision;
             if (hasHistory)
-                AddRemoved(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, subRevision, entry);
+                AddRemovedChange(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, subRevision, entry);
             count++;
         }
         if (count == 0)
             return 0;
-        foreach (RemovedChange removed in _removedWithHistory)
+        foreach (RemovedChange removed in _removedChangesWithHistory)
         {
             writer.RemoveOlderHistory(
                 transaction, _keys.AsSpan(removed.KeyOffset, removed.KeyLength), (removed.Revision, removed.SubRevision), removed.Kind,
                 removed.IsChainAnchor);
         }
-        writer.RemoveChanges(transaction, position, isUnbounded: !found);
-        versions.MetaFields[MvccMetaField.EmbeddedVersionCount] -= embeddedCount;
+        writer.RemoveChanges(transaction, position, isUnbounded: !hasChange);
+        versions.MetaFields[MvccMetaField.EmbeddedVersionCount] -= embeddedVersionCount;
         return count;
     }
 
@@ -90,8 +90,8 @@ internal sealed class ChangeCompactor(VersionWriter writer)
     {
         long[] metaFields = versions.MetaFields;
         long compactedRevision = versions.CompactedRevision;
-        if (metaFields[MvccMetaField.SweepCursor] != compactedRevision)
-            (metaFields[MvccMetaField.SweepCursor], metaFields[MvccMetaField.SweepCursorSubRevision]) = (compactedRevision, 0);
+        if (metaFields[MvccMetaField.SweepCursorRevision] != compactedRevision)
+            (metaFields[MvccMetaField.SweepCursorRevision], metaFields[MvccMetaField.SweepCursorSubRevision]) = (compactedRevision, 0);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         for (int count = 0; count < changesMax; count++)
         {
@@ -119,12 +119,12 @@ internal sealed class ChangeCompactor(VersionWriter writer)
         return false;
     }
 
-    private void AddRemoved(ReadOnlySpan<byte> key, long revision, int subRevision, in RevisionEntry entry)
+    private void AddRemovedChange(ReadOnlySpan<byte> key, long revision, int subRevision, in RevisionEntry entry)
     {
         if (_keysLength + key.Length > _keys.Length)
             Array.Resize(ref _keys, Math.Max(_keysLength + key.Length, 2 * _keys.Length));
         key.CopyTo(_keys.AsSpan(_keysLength));
-        _removedWithHistory.Add(new RemovedChange(_keysLength, key.Length, revision, subRevision, entry.Kind, entry.IsChainAnchor));
+        _removedChangesWithHistory.Add(new RemovedChange(_keysLength, key.Length, revision, subRevision, entry.Kind, entry.IsChainAnchor));
         _keysLength += key.Length;
     }
 }

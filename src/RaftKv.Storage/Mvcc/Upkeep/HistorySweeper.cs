@@ -15,25 +15,25 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class HistorySweeper(VersionWriter writer)
 {
     private readonly List<KeyRemoval> _removals = [];
-    private readonly List<(long Revision, int Order)> _positions = [];     // the versions to remove, newest first for each key
-    private readonly HashSet<(long Revision, int Order)> _collected = [];
+    private readonly List<(long Revision, int SubRevision)> _positions = [];     // the versions to remove, newest first for each key
+    private readonly HashSet<(long Revision, int SubRevision)> _collectedPositions = [];
     private byte[] _key = [];
     private byte[] _keys = new byte[4096];
     private int _keysLength;
-    private int _budget;
+    private int _changesLeft;
 
     /// <summary>Runs one slice. A sweep covers the compacted revision from when it began. Later compactions are left to the next sweep.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         _removals.Clear();
         _positions.Clear();
-        _collected.Clear();
+        _collectedPositions.Clear();
         _keysLength = 0;
         CollectRemovals(versions, changesMax);
         foreach (KeyRemoval removal in _removals)
         {
             writer.RemoveVersions(transaction, _keys.AsSpan(removal.KeyOffset, removal.KeyLength),
-                CollectionsMarshal.AsSpan(_positions).Slice(removal.First, removal.Count));
+                CollectionsMarshal.AsSpan(_positions).Slice(removal.FirstPositionIndex, removal.Count));
         }
     }
 
@@ -41,16 +41,16 @@ internal sealed class HistorySweeper(VersionWriter writer)
     private void CollectRemovals(VersionReader versions, int changesMax)
     {
         long[] metaFields = versions.MetaFields;
-        if (metaFields[MvccMetaField.SweepTarget] <= metaFields[MvccMetaField.SweptRevision])
-            Begin(metaFields);
+        if (metaFields[MvccMetaField.SweepTargetRevision] <= metaFields[MvccMetaField.SweptRevision])
+            BeginSweep(metaFields);
         versions.Reader.Pin();
         var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
         var history = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.History].Root);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         (long startRevision, int startSubRevision) = PreviousPosition(
-            metaFields[MvccMetaField.SweepCursor], (int)metaFields[MvccMetaField.SweepCursorSubRevision]);
+            metaFields[MvccMetaField.SweepCursorRevision], (int)metaFields[MvccMetaField.SweepCursorSubRevision]);
         HistoryKeyCodec.WriteSuffix(position, startRevision, startSubRevision);
-        _budget = changesMax;
+        _changesLeft = changesMax;
         for (bool hasEntry = revisions.SeekAtMost(position); hasEntry; hasEntry = revisions.MovePrevious())
         {
             if (_keysLength >= ChangeCompactor.KeyBytesPerStepMax)
@@ -60,68 +60,69 @@ internal sealed class HistorySweeper(VersionWriter writer)
             (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
             if (revision < metaFields[MvccMetaField.SweptRevision])
                 break;
-            if (--_budget < 0 || (!_collected.Contains((revision, subRevision)) && !TryCollect(revisions, history, versions, revision, subRevision)))
+            if (--_changesLeft < 0 || (!_collectedPositions.Contains((revision, subRevision))
+                && !TryCollectRemovals(revisions, history, versions, revision, subRevision)))
                 return;
-            metaFields[MvccMetaField.SweepCursor] = revision;
+            metaFields[MvccMetaField.SweepCursorRevision] = revision;
             metaFields[MvccMetaField.SweepCursorSubRevision] = subRevision;
         }
-        metaFields[MvccMetaField.SweptRevision] = metaFields[MvccMetaField.SweepTarget];
+        metaFields[MvccMetaField.SweptRevision] = metaFields[MvccMetaField.SweepTargetRevision];
     }
 
-    private static void Begin(long[] metaFields)
+    private static void BeginSweep(long[] metaFields)
     {
-        metaFields[MvccMetaField.SweepTarget] = metaFields[MvccMetaField.CompactedRevision];
-        metaFields[MvccMetaField.SweepCursor] = metaFields[MvccMetaField.CompactedRevision] + 1;
+        metaFields[MvccMetaField.SweepTargetRevision] = metaFields[MvccMetaField.CompactedRevision];
+        metaFields[MvccMetaField.SweepCursorRevision] = metaFields[MvccMetaField.CompactedRevision] + 1;
         metaFields[MvccMetaField.SweepCursorSubRevision] = 0;
     }
 
     // Collects the versions before a change, and its tombstone if that can be removed. Returns false if they do not all fit in the slice; one version
     // always fits. The tombstone is removed last, or the deleted version would reappear.
-    private bool TryCollect(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int subRevision)
+    private bool TryCollectRemovals(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int subRevision)
     {
-        bool isAtTarget = revision == versions.MetaFields[MvccMetaField.SweepTarget];
-        bool removesTombstone = !isAtTarget && RevisionEntry.Of(revisions).Kind == ChangeKind.Delete;
-        (int At, int Length) key = BufferKey(RevisionEntry.Of(revisions).CopyKey(versions.Reader, versions.Trees, ref _key));
-        int first = _positions.Count;
-        bool isComplete = TryCollectOlder(history, key, PreviousPosition(revision, isAtTarget ? 0 : subRevision));
-        if (isComplete && removesTombstone && _collected.Add((revision, subRevision)))
-            _positions.Insert(first, (revision, subRevision));
-        if (_positions.Count > first)
-            _removals.Add(new KeyRemoval(key.At, key.Length, first, _positions.Count - first));
+        bool isAtTarget = revision == versions.MetaFields[MvccMetaField.SweepTargetRevision];
+        bool removesTombstone = !isAtTarget && RevisionEntry.FromCursor(revisions).Kind == ChangeKind.Delete;
+        (int At, int Length) key = BufferKey(RevisionEntry.FromCursor(revisions).CopyKey(versions.Reader, versions.Trees, ref _key));
+        int firstPositionIndex = _positions.Count;
+        bool isComplete = TryCollectOlderVersions(history, key, PreviousPosition(revision, isAtTarget ? 0 : subRevision));
+        if (isComplete && removesTombstone && _collectedPositions.Add((revision, subRevision)))
+            _positions.Insert(firstPositionIndex, (revision, subRevision));
+        if (_positions.Count > firstPositionIndex)
+            _removals.Add(new KeyRemoval(key.At, key.Length, firstPositionIndex, _positions.Count - firstPositionIndex));
         return isComplete;
     }
 
-    private bool TryCollectOlder(TreeCursor history, (int At, int Length) key, (long Revision, int Order) last)
+    private bool TryCollectOlderVersions(TreeCursor history, (int At, int Length) key, (long Revision, int SubRevision) lastPosition)
     {
         ReadOnlySpan<byte> userKey = _keys.AsSpan(key.At, key.Length);
         Span<byte> keyBuffer = stackalloc byte[HistoryKeyCodec.Length(userKey.Length)];
-        int first = _positions.Count;
-        bool hasEntry = VersionReader.SeekHistory(history, userKey, last.Revision, last.Order, exact: false);
+        int firstPositionIndex = _positions.Count;
+        bool hasEntry = VersionReader.SeekHistory(history, userKey, lastPosition.Revision, lastPosition.SubRevision, exact: false);
         for (; hasEntry; hasEntry = history.MovePrevious() && IsEntryOfKey(history, userKey, keyBuffer))
         {
-            if (_budget <= 0 && _positions.Count > first)
+            if (_changesLeft <= 0 && _positions.Count > firstPositionIndex)
                 return false;
             history.CopyKey(keyBuffer);
-            (long Revision, int Order) position = HistoryKeyCodec.ReadSuffix(keyBuffer[^HistoryKeyCodec.SuffixBytes..]);
-            if (!_collected.Add(position))
+            (long Revision, int SubRevision) position = HistoryKeyCodec.ReadSuffix(keyBuffer[^HistoryKeyCodec.SuffixBytes..]);
+            if (!_collectedPositions.Add(position))
                 return true;    // all older versions are already collected too
             _positions.Add(position);
-            _budget--;
+            _changesLeft--;
         }
         return true;
     }
 
-    private static (long Revision, int Order) PreviousPosition(long revision, int subRevision)
+    private static (long Revision, int SubRevision) PreviousPosition(long revision, int subRevision)
         => subRevision > 0 ? (revision, subRevision - 1) : (revision - 1, int.MaxValue);
 
     private (int At, int Length) BufferKey(ReadOnlySpan<byte> key)
     {
-        int start = _keysLength;
+        int keyOffset = _keysLength;
         _keysLength += key.Length;
         if (_keysLength > _keys.Length)
             Array.Resize(ref _keys, 2 * _keysLength);
-        key.CopyTo(_keys.AsSpan(start));
-        return (start, key.Length);
+        key.CopyTo(_keys.AsSpan(keyOffset));
+        return (keyOffset, key.Length);
     }
 
     private static bool IsEntryOfKey(TreeCursor history, ReadOnlySpan<byte> key, Span<byte> buffer)
@@ -129,11 +130,11 @@ internal sealed class HistorySweeper(VersionWriter writer)
         if (history.KeyLength != buffer.Length)
             return false;
         history.CopyKey(buffer);
-        Span<byte> grouped = stackalloc byte[HistoryKeyCodec.EncodedUserKeyLength(key.Length)];
-        HistoryKeyCodec.WriteUserKey(grouped, key);
-        return buffer[..grouped.Length].SequenceEqual(grouped);
+        Span<byte> encodedKey = stackalloc byte[HistoryKeyCodec.EncodedUserKeyLength(key.Length)];
+        HistoryKeyCodec.WriteUserKey(encodedKey, key);
+        return buffer[..encodedKey.Length].SequenceEqual(encodedKey);
     }
 
     // Adjacent history entries of one key: the key's location in the buffer, and its range in the list of positions.
-    private readonly record struct KeyRemoval(int KeyOffset, int KeyLength, int First, int Count);
+    private readonly record struct KeyRemoval(int KeyOffset, int KeyLength, int FirstPositionIndex, int Count);
 }

@@ -15,41 +15,43 @@ internal sealed class ValueFormatUpgrader(TreeStore store)
 
     private readonly List<(byte[] Key, ValueReference Value)> _candidates = [];
     private (int Tree, byte[] Key) _position = (0, []);
-    private (int Tree, byte[] Key) _next = (0, []);
+    private (int Tree, byte[] Key) _nextPosition = (0, []);
 
-    public bool IsDue => store.Current.MetaFields[MetaPage.HasUnpackedValuesField] != 0;
+    public bool IsDue => store.CurrentState.MetaFields[MetaPage.HasUnpackedValuesField] != 0;
 
     /// <summary>Converts the values in about the given number of pages.</summary>
     public void Step(TreeTransaction transaction, int pagesMax)
     {
         transaction.BeginChange(usesReserve: false);
-        _next = CollectCandidates(transaction, (long)pagesMax * PageCostInEntries) is { } key ? (_position.Tree, key) : (_position.Tree + 1, []);
+        _nextPosition = CollectCandidates(transaction, (long)pagesMax * PageCostInEntries) is { } key
+            ? (_position.Tree, key)
+            : (_position.Tree + 1, []);
         byte[] buffer = [];
         foreach ((byte[] candidateKey, ValueReference value) in _candidates)
         {
             Span<byte> bytes = ScratchBuffer.Reserve(ref buffer, value.Length).AsSpan(0, value.Length);
             store.File.ReadOverflow(value.Overflow, bytes);
-            if (!store.Writer.Values.TryPack(transaction, bytes, out ValueReference packed))
+            if (!store.Writer.ValueWriter.TryPack(transaction, bytes, out ValueReference packedValue))
                 continue;
             transaction.Reader.Pin();
             NodePage leaf = store.Writer.FindLeaf(transaction, _position.Tree, candidateKey);
-            leaf.SetValueReference(leaf.LowerBound(candidateKey, store.File, out _), packed);
+            leaf.SetValueReference(leaf.LowerBound(candidateKey, store.File, out _), packedValue);
             transaction.FreeValue(value);
         }
-        if (_next.Tree == MetaPage.TreeCount)
+        if (_nextPosition.Tree == MetaPage.TreeCount)
             transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
         transaction.EndChange();
     }
 
     /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
-    public void Advance() => _position = _next;
+    public void OnStepCommitted() => _position = _nextPosition;
 
     // Collects the next candidates. Returns the key to continue at, or null at the end of the tree.
     private byte[]? CollectCandidates(TreeTransaction transaction, long entriesLeft)
     {
         _candidates.Clear();
         var cursor = new TreeCursor(transaction.Reader, transaction.Trees[_position.Tree].Root);
-        for (bool more = cursor.SeekAtLeast(_position.Key); more; more = cursor.MoveNext())
+        for (bool hasEntry = cursor.SeekAtLeast(_position.Key); hasEntry; hasEntry = cursor.MoveNext())
         {
             if (entriesLeft-- <= 0)
                 return cursor.CopyKey();

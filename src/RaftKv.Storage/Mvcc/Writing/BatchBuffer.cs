@@ -8,33 +8,33 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal sealed class BatchBuffer
 {
-    private const int SmallBytesMax = 1 << 20;
+    private const int SmallBufferBytesMax = 1 << 20;
 
-    private readonly WeakReference<byte[]?> _large = new(null);
-    private byte[] _small = [];
+    private readonly WeakReference<byte[]?> _largeBuffer = new(null);
+    private byte[] _smallBuffer = [];
 
     public byte[] Bytes { get; private set; } = [];
 
     /// <summary>Returns space after the used bytes, and preserves those bytes if the buffer grows.</summary>
-    public Span<byte> Reserve(int used, int extraBytes)
+    public Span<byte> Reserve(int usedBytes, int extraBytes)
     {
-        if (used + extraBytes > Bytes.Length)
-            Grow(used, used + extraBytes);
-        return Bytes.AsSpan(used, extraBytes);
+        if (usedBytes + extraBytes > Bytes.Length)
+            Grow(usedBytes, usedBytes + extraBytes);
+        return Bytes.AsSpan(usedBytes, extraBytes);
     }
 
     /// <summary>Ends the batch. Its bytes must not be read afterwards.</summary>
-    public void Release() => Bytes = _small;
+    public void Release() => Bytes = _smallBuffer;
 
-    private void Grow(int used, int length)
+    private void Grow(int usedBytes, int length)
     {
-        if (length <= SmallBytesMax || !_large.TryGetTarget(out byte[]? grown) || grown.Length < length)
-            grown = GC.AllocateUninitializedArray<byte>((int)BitOperations.RoundUpToPowerOf2((uint)length));
-        Bytes.AsSpan(0, used).CopyTo(grown);
-        Bytes = grown;
-        if (grown.Length > SmallBytesMax)
-            _large.SetTarget(grown);
+        if (length <= SmallBufferBytesMax || !_largeBuffer.TryGetTarget(out byte[]? grownBuffer) || grownBuffer.Length < length)
+            grownBuffer = GC.AllocateUninitializedArray<byte>((int)BitOperations.RoundUpToPowerOf2((uint)length));
+        Bytes.AsSpan(0, usedBytes).CopyTo(grownBuffer);
+        Bytes = grownBuffer;
+        if (grownBuffer.Length > SmallBufferBytesMax)
+            _largeBuffer.SetTarget(grownBuffer);
         else
-            _small = grown;
+            _smallBuffer = grownBuffer;
     }
 }

@@ -14,7 +14,7 @@ internal sealed class BlobWriter(TreeStore store)
         transaction.BeginChange(usesReserve: false);
         RemoveBlob(transaction, name);
         bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, name.Length);
-        int length = isOverflow ? OverflowReference.Bytes : value.Length;
+        int length = isOverflow ? OverflowReference.SizeBytes : value.Length;
         if (isOverflow)
             store.Writer.WriteValue(transaction, value).Write(_record);
         else
@@ -34,10 +34,10 @@ internal sealed class BlobWriter(TreeStore store)
     private void RemoveBlob(TreeTransaction transaction, ReadOnlySpan<byte> name)
     {
         PagePointer root = transaction.Trees[MvccTreeId.Blobs].Root;
-        if (!TreeReader.TryGet(transaction.Reader, root, name, out ReadOnlySpan<byte> old, out bool wasOverflow))
+        if (!TreeReader.TryGet(transaction.Reader, root, name, out ReadOnlySpan<byte> oldValue, out bool wasOverflow))
             return;
         if (wasOverflow)
-            transaction.FreeValue(ValueReference.ReadFromEnd(old));
+            transaction.FreeValue(ValueReference.ReadFromEnd(oldValue));
         store.Writer.Delete(transaction, MvccTreeId.Blobs, name);
     }
 }

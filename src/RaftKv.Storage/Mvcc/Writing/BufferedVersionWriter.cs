@@ -30,20 +30,21 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
 
     private readonly long _leafBytesMax = options.SettledBytesMax ?? options.DirtyBytesMax;
     private double _entriesPerLeaf;
-    private long _generationStart;                // the transaction that began the current generation
+    private long _generationStartTransactionId;                // the transaction that began the current generation
     private long _generationBytes = long.MaxValue;    // the current generation's size; starts full, so that the previous run's generation is closed
 
     /// <summary>The most entries in <see cref="MvccTreeId.BufferedKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
     public long RecentKeysMax { get; set; } = options.CacheBytes / CacheBytesPerRecentKey;
 
     /// <summary>Estimates the number of leaves for a number of keys. Returns 0 until a leaf has been sampled.</summary>
-    public long EstimateLeaves(long keys) => _entriesPerLeaf == 0 ? 0 : (long)(keys / _entriesPerLeaf);
+    public long EstimateLeafCount(long keyCount) => _entriesPerLeaf == 0 ? 0 : (long)(keyCount / _entriesPerLeaf);
 
     /// <summary>Whether all leaves fit in memory, so that no version needs to wait.</summary>
-    public bool LeavesFitInMemory(long keys) => _entriesPerLeaf > 0 && EstimateLeaves(keys) * store.PageSizeBytes <= _leafBytesMax;
+    public bool LeavesFitInMemory(long keyCount) => _entriesPerLeaf > 0 && EstimateLeafCount(keyCount) * store.PageSizeBytes <= _leafBytesMax;
 
     /// <summary>Adds a sample to the moving average of entries per leaf.</summary>
-    public void SampleLeaf(int entries) => _entriesPerLeaf += _entriesPerLeaf == 0 ? entries : (entries - _entriesPerLeaf) * MovingAverageWeight;
+    public void SampleLeaf(int entryCount) =>
+        _entriesPerLeaf += _entriesPerLeaf == 0 ? entryCount : (entryCount - _entriesPerLeaf) * MovingAverageWeight;
 
     /// <summary>
     /// Whether to buffer a new inline version instead of writing it to its leaf. It is not buffered if the next checkpoint will write the leaf
@@ -56,15 +57,15 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     {
         previousVersion = default;
         TreeRoot keys = transaction.Trees[MvccTreeId.Keys];
-        if (MetaPage.VersionOf(transaction.MetaFields) < StoreFormat.Buffered || keys.Root.IsNone || LeavesFitInMemory(keys.Count)
+        if (MetaPage.FormatVersionOf(transaction.MetaFields) < StoreFormat.BufferedVersions || keys.Root.IsNone || LeavesFitInMemory(keys.Count)
             || HistoryKeyCodec.Length(key.Length) > Math.Min(KeyBytesMax, TreeLimits.InlineKeyBytesMax(store.PageSizeBytes)))
             return false;
         NodePage leaf = TreeReader.FindLeaf(transaction.Reader, keys.Root, key);
         SampleLeaf(leaf.Count);
-        if (leaf.Transaction > store.Pages.LatestCheckpointTransaction || LeavesFitInMemory(keys.Count))
+        if (leaf.TransactionId > store.Pages.LatestCheckpointTransactionId || LeavesFitInMemory(keys.Count))
             return false;
-        int index = leaf.LowerBound(key, store.File, out bool found);
-        if (!found || (leaf.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0)
+        int index = leaf.LowerBound(key, store.File, out bool keyExists);
+        if (!keyExists || (leaf.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0)
             return false;
         previousVersion = leaf.Value(index);
         transaction.CountPageRead();
@@ -90,12 +91,12 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     }
 
     /// <summary>Removes a range of keys from one of the two lists of waiting keys.</summary>
-    public void RemoveKeys(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    public void RemoveKeys(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
-        PagePointer root = transaction.Trees[tree].Root;
+        PagePointer root = transaction.Trees[treeId].Root;
         // Check first, because even an empty delete copies pages.
         if (!root.IsNone && TreeReader.Rank(transaction.Reader, root, to) > TreeReader.Rank(transaction.Reader, root, from))
-            store.Writer.DeleteRange(transaction, tree, from, to, isUnbounded: false);
+            store.Writer.DeleteRange(transaction, treeId, from, to, isUnbounded: false);
     }
 
     // Returns the generation for a new version. After a checkpoint it starts a new generation, because changing checkpointed pages would copy them. A
@@ -103,10 +104,11 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     private uint GetOrStartGeneration(TreeTransaction transaction)
     {
         ref long generation = ref transaction.MetaFields[MvccMetaField.BufferGeneration];
-        if (store.Pages.LatestCheckpointTransaction >= _generationStart && _generationBytes >= options.CacheBytes / GenerationSizeDivisor)
+        if (store.Pages.LatestCheckpointTransactionId >= _generationStartTransactionId
+            && _generationBytes >= options.CacheBytes / GenerationSizeDivisor)
         {
             generation++;
-            _generationStart = transaction.Number;
+            _generationStartTransactionId = transaction.Id;
             _generationBytes = 0;
         }
         return (uint)generation;

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 /// Deletes a range of keys in passes of a few thousand. A pass writes the tombstones and changes one leaf at a time. It then removes the keys as one
 /// range, which avoids copying their leaves. Only the writer uses this class.
 /// </summary>
-internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, BufferedVersionWriter buffered)
+internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, BufferedVersionWriter bufferedWriter)
 {
     private const int KeysPerPass = 4096;
     private const int BytesPerPass = 1 << 20;
@@ -26,7 +26,7 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
     // A key to delete, as laid out in the buffer. First comes its change: position, header, key and newest version. Then comes its history entry: the
     // history key and the tombstone.
     private readonly record struct Deletion(
-        int Start, int KeyStart, int KeyLength, int RecordLength, int TombstoneLength, bool IsOverflow, long Lease)
+        int Start, int KeyStart, int KeyLength, int RecordLength, int TombstoneLength, bool IsOverflow, long LeaseId)
     {
         public int RecordStart => KeyStart + KeyLength;
 
@@ -46,7 +46,7 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         if (_deletions.Count < BulkKeysMin || !canDeleteInBulk)
         {
             WriteEachTombstone(transaction, revision, subRevision);
-            RemoveEach(transaction);
+            RemoveEachKey(transaction);
             return _deletions.Count;
         }
         WriteTombstonesInBulk(transaction);
@@ -60,29 +60,29 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
     {
         _deletions.Clear();
         _length = 0;
-        bool canDeleteInBulk = versions.Format >= StoreFormat.EmbeddedPreviousVersions;
+        bool canDeleteInBulk = versions.FormatVersion >= StoreFormat.EmbeddedPreviousVersions;
         versions.Reader.Pin();
         // A single key needs no cursor, which would allocate.
         if (interval.IsSingleKey)
         {
-            if (versions.TryGetStored(interval.Start.Span, out ReadOnlySpan<byte> stored, out bool isStoredInOverflow))
-                _deletions.Add(BufferDeletion(interval.Start.Span, stored, isStoredInOverflow, revision, subRevision));
+            if (versions.TryGetStoredBytes(interval.Start.Span, out ReadOnlySpan<byte> storedRecord, out bool isStoredInOverflow))
+                _deletions.Add(BufferDeletion(interval.Start.Span, storedRecord, isStoredInOverflow, revision, subRevision));
             return false;
         }
-        VersionCursor scan = versions.Scan(interval, versions.Revision);
+        VersionCursor cursor = versions.Scan(interval, versions.Revision);
         int inlineKeyBytesMax = TreeLimits.InlineKeyBytesMax(store.PageSizeBytes);
-        bool hasTransient = writer.TransientMatcher.Rules.Count > 0;
-        while (_deletions.Count < keysMax && (canDeleteInBulk || _deletions.Count < KeysPerSlowPass) && _length < BytesPerPass && scan.MoveNext())
+        bool hasTransientRules = writer.TransientMatcher.Rules.Count > 0;
+        while (_deletions.Count < keysMax && (canDeleteInBulk || _deletions.Count < KeysPerSlowPass) && _length < BytesPerPass && cursor.MoveNext())
         {
             Deletion deletion = BufferDeletion(
-                scan.Key, scan.GetStoredBytes(out bool isOverflow), isOverflow, revision, subRevision + _deletions.Count);
-            bool fits = !(hasTransient && writer.TransientMatcher.MatchesKey(Key(deletion)))
+                cursor.Key, cursor.GetStoredBytes(out bool isOverflow), isOverflow, revision, subRevision + _deletions.Count);
+            bool isEligibleForBulk = !(hasTransientRules && writer.TransientMatcher.MatchesKey(Key(deletion)))
                 && RevisionEntry.CanEmbedPrevious(store.PageSizeBytes, deletion.KeyLength, deletion.RecordLength)
                 && HistoryKeyCodec.Length(deletion.KeyLength) <= inlineKeyBytesMax;
-            if (!fits && _deletions.Count >= KeysPerSlowPass)
+            if (!isEligibleForBulk && _deletions.Count >= KeysPerSlowPass)
                 break;
             _deletions.Add(deletion);
-            canDeleteInBulk &= fits;
+            canDeleteInBulk &= isEligibleForBulk;
         }
         return canDeleteInBulk;
     }
@@ -104,7 +104,7 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         int tombstoneLength = HistoryKeyCodec.Write(bytes[end..], key, revision, subRevision);
         tombstoneLength += VersionRecord.WriteDeletion(bytes[(end + tombstoneLength)..], revision, subRevision);
         var deletion = new Deletion(
-            _length, _length + keyStart, key.Length, record.Length, tombstoneLength, isOverflow, VersionRecord.LeaseOf(record));
+            _length, _length + keyStart, key.Length, record.Length, tombstoneLength, isOverflow, VersionRecord.LeaseIdOf(record));
         _length += end + tombstoneLength;
         return deletion;
     }
@@ -114,8 +114,8 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         foreach (Deletion deletion in _deletions)
         {
             transaction.Reader.Pin();
-            ReadOnlySpan<byte> stored = _bytes.AsSpan(deletion.RecordStart, deletion.RecordLength);
-            writer.PutDeletion(transaction, Key(deletion), VersionRecord.Parse(stored, deletion.IsOverflow), revision, subRevision++);
+            ReadOnlySpan<byte> storedRecord = _bytes.AsSpan(deletion.RecordStart, deletion.RecordLength);
+            writer.PutDeletion(transaction, Key(deletion), VersionRecord.Parse(storedRecord, deletion.IsOverflow), revision, subRevision++);
         }
     }
 
@@ -129,47 +129,47 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
             for (int i = 0; i < entries.Length; i++)
             {
                 Deletion deletion = _deletions[i];
-                if (deletion.Lease != 0)
-                    writer.DetachFromLease(transaction, deletion.Lease, Key(deletion));
+                if (deletion.LeaseId != 0)
+                    writer.DetachFromLease(transaction, deletion.LeaseId, Key(deletion));
                 int keyLength = HistoryKeyCodec.Length(deletion.KeyLength);
-                entries[i] = Entry(bytes + deletion.End, keyLength, deletion.TombstoneLength - keyLength, isOverflow: false);
+                entries[i] = CreateEntry(bytes + deletion.End, keyLength, deletion.TombstoneLength - keyLength, isOverflow: false);
             }
-            store.Writer.PutSequence(transaction, MvccTreeId.History, entries);
+            store.Writer.PutSortedEntries(transaction, MvccTreeId.History, entries);
             for (int i = 0; i < entries.Length; i++)
             {
                 Deletion deletion = _deletions[i];
                 int length = deletion.End - deletion.Start - HistoryKeyCodec.SuffixBytes;
-                entries[i] = Entry(bytes + deletion.Start, HistoryKeyCodec.SuffixBytes, length, deletion.IsOverflow);
+                entries[i] = CreateEntry(bytes + deletion.Start, HistoryKeyCodec.SuffixBytes, length, deletion.IsOverflow);
                 transaction.WrittenBytes += deletion.KeyLength + deletion.RecordLength;
             }
-            store.Writer.PutSequence(transaction, MvccTreeId.Revisions, entries);
+            store.Writer.PutSortedEntries(transaction, MvccTreeId.Revisions, entries);
         }
         transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += entries.Length;
     }
 
-    private static unsafe TreeNodeEntry Entry(byte* key, int keyLength, int length, bool isOverflow)
+    private static unsafe TreeNodeEntry CreateEntry(byte* key, int keyLength, int length, bool isOverflow)
         => TreeNodeEntry.FromBytes(key, keyLength, null, key + keyLength, length, length | (isOverflow ? NodePage.OverflowFlag : 0));
 
     private void RemoveInBulk(TreeTransaction transaction)
     {
         // The end is exclusive, so use the last key's successor.
-        ReadOnlySpan<byte> last = Key(_deletions[^1]);
-        Span<byte> end = stackalloc byte[last.Length + 1];
-        last.CopyTo(end);
-        end[^1] = 0;
-        buffered.RemoveKeys(transaction, Key(_deletions[0]), end);
+        ReadOnlySpan<byte> lastKey = Key(_deletions[^1]);
+        Span<byte> endKey = stackalloc byte[lastKey.Length + 1];
+        lastKey.CopyTo(endKey);
+        endKey[^1] = 0;
+        bufferedWriter.RemoveKeys(transaction, Key(_deletions[0]), endKey);
         // Keep the overflow runs, which the changes now own.
-        long count = store.Writer.DeleteRange(transaction, MvccTreeId.Keys, Key(_deletions[0]), end, isUnbounded: false, keepsOverflowPages: true);
+        long count = store.Writer.DeleteRange(transaction, MvccTreeId.Keys, Key(_deletions[0]), endKey, isUnbounded: false, keepsOverflowPages: true);
         Invariant.Check(count == _deletions.Count);
     }
 
-    private void RemoveEach(TreeTransaction transaction)
+    private void RemoveEachKey(TreeTransaction transaction)
     {
         foreach (Deletion deletion in _deletions)
         {
             transaction.Reader.Pin();
             ReadOnlySpan<byte> key = Key(deletion);
-            buffered.RemoveKeys(transaction, key, [.. key, 0]);
+            bufferedWriter.RemoveKeys(transaction, key, [.. key, 0]);
             bool existed = store.Writer.Delete(transaction, MvccTreeId.Keys, key);
             Invariant.Check(existed);
         }

@@ -9,7 +9,7 @@ internal sealed class PreviousVersionBuffer
     private const int BytesMax = 8 << 20;
     private const int RetainedBytesMax = 1 << 20;
 
-    private readonly BatchBuffer _memory = new();
+    private readonly BatchBuffer _buffer = new();
     private Slot[] _slots = new Slot[16];
     private int _length;
 
@@ -32,10 +32,10 @@ internal sealed class PreviousVersionBuffer
     public bool IsOverflow(int putIndex) => _slots[putIndex].IsOverflow;
 
     /// <summary>The version that a put replaced, as it is stored; empty when there was none.</summary>
-    public ReadOnlySpan<byte> this[int putIndex] => _memory.Bytes.AsSpan(_slots[putIndex].Start, _slots[putIndex].Length);
+    public ReadOnlySpan<byte> this[int putIndex] => _buffer.Bytes.AsSpan(_slots[putIndex].Start, _slots[putIndex].Length);
 
     /// <summary>Resets the state for a new batch with the given number of puts.</summary>
-    public void Begin(int putCount)
+    public void BeginBatch(int putCount)
     {
         _length = 0;
         if (_slots.Length < putCount || _slots.Length > Math.Max(putCount, RetainedBytesMax / 16))
@@ -44,7 +44,7 @@ internal sealed class PreviousVersionBuffer
     }
 
     /// <summary>Releases the buffer after all of the batch's changes are written.</summary>
-    public void End() => _memory.Release();
+    public void EndBatch() => _buffer.Release();
 
     /// <summary>Whether there is room for another version. Small puts over large values can replace far more bytes than they write.</summary>
     public bool HasRoom(int bytes) => _length + bytes <= BytesMax;
@@ -52,7 +52,7 @@ internal sealed class PreviousVersionBuffer
     /// <summary>Stores the version that a put replaced.</summary>
     public void Add(int putIndex, in VersionRecord previousVersion)
     {
-        int length = previousVersion.Write(_memory.Reserve(_length, VersionRecord.HeaderBytesMax + previousVersion.Value.Length));
+        int length = previousVersion.Write(_buffer.Reserve(_length, VersionRecord.HeaderBytesMax + previousVersion.Value.Length));
         _slots[putIndex] = new Slot(_length, length, State.Buffered, previousVersion.IsOverflow);
         _length += length;
     }

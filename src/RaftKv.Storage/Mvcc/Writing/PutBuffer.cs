@@ -13,7 +13,7 @@ internal sealed class PutBuffer
     private const int RetainedBytesMax = 1 << 20;
 
     private readonly Comparison<SortEntry> _comparison;
-    private readonly BatchBuffer _memory = new();
+    private readonly BatchBuffer _buffer = new();
     private PendingPut[] _puts = new PendingPut[16];
     private SortEntry[] _sortEntries = [];
     private int _length;
@@ -26,9 +26,9 @@ internal sealed class PutBuffer
 
     public ref PendingPut this[int index] => ref _puts[index];
 
-    public ReadOnlySpan<byte> Key(in PendingPut put) => _memory.Bytes.AsSpan(put.Start, put.KeyLength);
+    public ReadOnlySpan<byte> Key(in PendingPut put) => _buffer.Bytes.AsSpan(put.KeyOffset, put.KeyLength);
 
-    public ReadOnlySpan<byte> Value(in PendingPut put) => _memory.Bytes.AsSpan(put.Start + put.KeyLength, put.ValueLength);
+    public ReadOnlySpan<byte> Value(in PendingPut put) => _buffer.Bytes.AsSpan(put.KeyOffset + put.KeyLength, put.ValueLength);
 
     /// <summary>Whether a put is small enough to buffer.</summary>
     public static bool CanBuffer(int keyLength, int valueLength) => (long)keyLength + valueLength <= PutBytesMax;
@@ -38,9 +38,10 @@ internal sealed class PutBuffer
         => CanBuffer(keyLength, valueLength) && _length + keyLength + valueLength <= BytesMax;
 
     public void Add(
-        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int subRevision, in InitialKeyMetadata origin = default)
+        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long leaseId, long revision, int subRevision,
+        in InitialKeyMetadata initialMetadata = default)
     {
-        Span<byte> bytes = _memory.Reserve(_length, key.Length + value.Length);
+        Span<byte> bytes = _buffer.Reserve(_length, key.Length + value.Length);
         if (Count == _puts.Length)
             Array.Resize(ref _puts, 2 * Count);
         key.CopyTo(bytes);
@@ -56,7 +57,7 @@ internal sealed class PutBuffer
             _isSorted = _isSorted && previousKey.SequenceCompareTo(key) <= 0;
             _prefixLength = Math.Min(_prefixLength, previousKey.CommonPrefixLength(key));
         }
-        _puts[Count++] = new PendingPut(_length, key.Length, value.Length, lease, revision, subRevision, origin);
+        _puts[Count++] = new PendingPut(_length, key.Length, value.Length, leaseId, revision, subRevision, initialMetadata);
         _length += bytes.Length;
     }
 
@@ -90,8 +91,8 @@ internal sealed class PutBuffer
     {
         Count = 0;
         _length = 0;
-        _memory.Release();
-        if (_puts.Length * PendingPut.Bytes > RetainedBytesMax)
+        _buffer.Release();
+        if (_puts.Length * PendingPut.SizeBytes > RetainedBytesMax)
         {
             _puts = new PendingPut[16];
             _sortEntries = [];
@@ -99,13 +100,13 @@ internal sealed class PutBuffer
     }
 
     // Returns a key's first eight bytes as a sortable number. They distinguish most keys, so the sort rarely reads the keys themselves.
-    private static ulong SortPrefix(ReadOnlySpan<byte> rest)
+    private static ulong SortPrefix(ReadOnlySpan<byte> keySuffix)
     {
-        if (rest.Length >= sizeof(ulong))
-            return BinaryPrimitives.ReadUInt64BigEndian(rest);
+        if (keySuffix.Length >= sizeof(ulong))
+            return BinaryPrimitives.ReadUInt64BigEndian(keySuffix);
         ulong sortPrefix = 0;
-        for (int i = 0; i < rest.Length; i++)
-            sortPrefix |= (ulong)rest[i] << (56 - 8 * i);
+        for (int i = 0; i < keySuffix.Length; i++)
+            sortPrefix |= (ulong)keySuffix[i] << (56 - 8 * i);
         return sortPrefix;
     }
 

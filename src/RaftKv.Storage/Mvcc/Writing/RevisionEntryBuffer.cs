@@ -27,7 +27,7 @@ internal sealed class RevisionEntryBuffer(TreeStore store)
     /// <summary>Adds a change that stores the version that it replaced. <see cref="RevisionEntry.CanEmbedPrevious"/> must be true for it.</summary>
     /// <inheritdoc cref="RevisionEntry.PutWithPrevious"/>
     public void Add(
-        TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key, (long Revision, int Order) position,
+        TreeTransaction transaction, (ChangeKind Kind, bool IsChainAnchor) change, ReadOnlySpan<byte> key, (long Revision, int SubRevision) position,
         ReadOnlySpan<byte> previousVersion, bool isOverflow)
     {
         int bytesMax = HistoryKeyCodec.SuffixBytes + RevisionEntry.HeaderBytesMax + key.Length + previousVersion.Length;
@@ -36,7 +36,7 @@ internal sealed class RevisionEntryBuffer(TreeStore store)
         if (_length + bytesMax > _bytes.Length)
             Array.Resize(ref _bytes, Math.Max(_length + bytesMax, 2 * _bytes.Length));
         Span<byte> bytes = _bytes.AsSpan(_length);
-        HistoryKeyCodec.WriteSuffix(bytes, position.Revision, position.Order);
+        HistoryKeyCodec.WriteSuffix(bytes, position.Revision, position.SubRevision);
         int length = RevisionEntry.WriteWithPrevious(bytes[HistoryKeyCodec.SuffixBytes..], change, key, previousVersion);
         _changes[_count++] = new Change(_length, length, isOverflow);
         _length += HistoryKeyCodec.SuffixBytes + length;
@@ -51,14 +51,14 @@ internal sealed class RevisionEntryBuffer(TreeStore store)
         fixed (byte* bytes = _bytes)
         {
             for (int i = 0; i < _count; i++)
-                _entries[i] = Entry(bytes, _changes[i]);
-            store.Writer.PutSequence(transaction, MvccTreeId.Revisions, _entries.AsSpan(0, _count));
+                _entries[i] = CreateEntry(bytes, _changes[i]);
+            store.Writer.PutSortedEntries(transaction, MvccTreeId.Revisions, _entries.AsSpan(0, _count));
         }
         transaction.EndChange();
         Clear();
     }
 
-    private static unsafe TreeNodeEntry Entry(byte* bytes, Change change)
+    private static unsafe TreeNodeEntry CreateEntry(byte* bytes, Change change)
     {
         byte* value = bytes + change.Start + HistoryKeyCodec.SuffixBytes;
         int lengthAndFlag = change.ValueLength | (change.IsOverflow ? NodePage.OverflowFlag : 0);

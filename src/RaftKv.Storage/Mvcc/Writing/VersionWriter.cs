@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Mvcc;
 /// in the revisions tree, or in the history tree. Tombstones are in the history tree. Each live key with a lease has an entry in the leases tree. In
 /// format 2, changes carry no versions, and every retained version has an entry in the revisions tree.
 /// </remarks>
-internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffered)
+internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter bufferedWriter)
 {
     // Uninitialized, because these buffers are always written before they are read.
     private readonly byte[] _record = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
@@ -17,11 +17,11 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     private readonly PreviousVersionBuffer _previousVersions = new();
     private readonly RevisionEntryBuffer _changes = new(store);
     private byte[] _historyKey = [];
-    private byte[] _historyEnd = [];
+    private byte[] _historyEndKey = [];
     private byte[] _leaseKey = [];
 
     /// <summary>Puts of the current batch that <see cref="ApplyPuts"/> has yet to apply.</summary>
-    public PutBuffer Puts { get; } = new();
+    public PutBuffer PendingPuts { get; } = new();
 
     /// <summary>Which versions lose their values when the current batch replaces or deletes them.</summary>
     public TransientValueMatcher TransientMatcher { get; } = new();
@@ -30,23 +30,23 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     public HashSet<long>? DetachedLeases { get; set; }
 
     /// <summary>Removes a key from the index of its lease.</summary>
-    public void DetachFromLease(TreeTransaction transaction, long lease, ReadOnlySpan<byte> key)
+    public void DetachFromLease(TreeTransaction transaction, long leaseId, ReadOnlySpan<byte> key)
     {
-        store.Writer.Delete(transaction, MvccTreeId.Leases, LeaseKey(lease, key));
-        (DetachedLeases ??= []).Add(lease);
+        store.Writer.Delete(transaction, MvccTreeId.Leases, EncodeLeaseKey(leaseId, key));
+        (DetachedLeases ??= []).Add(leaseId);
     }
 
     /// <summary>Buffers a put until the next <see cref="ApplyPuts"/>, or applies it immediately if it is too large to buffer.</summary>
-    public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int subRevision,
-        in InitialKeyMetadata origin = default)
+    public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long leaseId, long revision, int subRevision,
+        in InitialKeyMetadata initialMetadata = default)
     {
         if (PutBuffer.CanBuffer(key.Length, value.Length))
         {
-            Puts.Add(key, value, lease, revision, subRevision, origin);
+            PendingPuts.Add(key, value, leaseId, revision, subRevision, initialMetadata);
             return;
         }
-        _previousVersions.Begin(1);
-        bool isChainAnchor = PutVersion(transaction, 0, key, value, (lease, revision, subRevision), origin);
+        _previousVersions.BeginBatch(1);
+        bool isChainAnchor = PutVersion(transaction, 0, key, value, (leaseId, revision, subRevision), initialMetadata);
         _changes.Clear();
         PutRevision(transaction, 0, key, value.Length, (revision, subRevision), isChainAnchor);
         _changes.Flush(transaction);
@@ -58,28 +58,30 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     /// </summary>
     public void ApplyPuts(TreeTransaction transaction)
     {
-        if (Puts.Count == 0)
+        if (PendingPuts.Count == 0)
             return;
-        _previousVersions.Begin(Puts.Count);
-        foreach (PutBuffer.SortEntry sorted in Puts.Sort())
+        _previousVersions.BeginBatch(PendingPuts.Count);
+        foreach (PutBuffer.SortEntry sortEntry in PendingPuts.Sort())
         {
-            ref PendingPut put = ref Puts[sorted.Index];
-            bool isChainAnchor = PutVersion(transaction, sorted.Index, Puts.Key(put), Puts.Value(put), (put.Lease, put.Revision, put.SubRevision),
-                put.Origin);
+            ref PendingPut put = ref PendingPuts[sortEntry.Index];
+            bool isChainAnchor = PutVersion(
+                transaction, sortEntry.Index, PendingPuts.Key(put), PendingPuts.Value(put), (put.LeaseId, put.Revision, put.SubRevision),
+                put.InitialMetadata);
             put = put with { IsChainAnchor = isChainAnchor };
         }
         _changes.Clear();
-        for (int i = 0; i < Puts.Count; i++)
+        for (int i = 0; i < PendingPuts.Count; i++)
         {
-            ref PendingPut put = ref Puts[i];
-            PutRevision(transaction, i, Puts.Key(put), put.ValueLength, (put.Revision, put.SubRevision), put.IsChainAnchor);
+            ref PendingPut put = ref PendingPuts[i];
+            PutRevision(transaction, i, PendingPuts.Key(put), put.ValueLength, (put.Revision, put.SubRevision), put.IsChainAnchor);
         }
         _changes.Flush(transaction);
-        _previousVersions.End();
-        Puts.Clear();
+        _previousVersions.EndBatch();
+        PendingPuts.Clear();
     }
 
-    private void PutRevision(TreeTransaction transaction, int putIndex, ReadOnlySpan<byte> key, int valueLength, (long Revision, int Order) position,
+    private void PutRevision(
+        TreeTransaction transaction, int putIndex, ReadOnlySpan<byte> key, int valueLength, (long Revision, int SubRevision) position,
         bool isChainAnchor)
     {
         ReadOnlySpan<byte> previousVersion = _previousVersions[putIndex];
@@ -92,7 +94,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         {
             _changes.Flush(transaction);
             transaction.BeginChange(usesReserve: false);
-            RevisionEntry.Put(store, transaction, ChangeKind.Put, key, position.Revision, position.Order);
+            RevisionEntry.Put(store, transaction, ChangeKind.Put, key, position.Revision, position.SubRevision);
             transaction.EndChange();
         }
         // Count the replaced version too, because it is written again, which takes as long as a put.
@@ -101,7 +103,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
 
     // Writes a key's new version. Returns true if that version is a chain anchor.
     private bool PutVersion(TreeTransaction transaction, int putIndex, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
-        (long Lease, long Revision, int Order) metadata, in InitialKeyMetadata origin)
+        (long Lease, long Revision, int SubRevision) metadata, in InitialKeyMetadata initialMetadata)
     {
         transaction.BeginChange(usesReserve: false);
         // An inline value must also fit in a cell of the history tree, where it may move when it is superseded.
@@ -109,47 +111,49 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
             TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKeyCodec.Length(key.Length)));
         bool isOverflow = VersionRecord.HeaderBytesMax + value.Length > capacity;
         ValueReference reference = isOverflow ? store.Writer.WriteValue(transaction, value) : default;
-        bool shouldBuffer = Find(transaction, key, mayBuffer: !isOverflow, out bool exists, out VersionRecord old);
+        bool shouldBuffer = FindOldVersion(transaction, key, mayBuffer: !isOverflow, out bool exists, out VersionRecord oldVersion);
         var record = new VersionRecord
         {
             ModRevision = metadata.Revision,
-            SubRevision = metadata.Order,
-            CreateRevision = exists ? old.CreateRevision : origin.CreateRevision != 0 ? origin.CreateRevision : metadata.Revision,
-            Version = (exists ? old.Version : origin.PriorVersionCount) + 1,
-            Lease = metadata.Lease,
+            SubRevision = metadata.SubRevision,
+            CreateRevision = exists
+                ? oldVersion.CreateRevision
+                : initialMetadata.CreateRevision != 0 ? initialMetadata.CreateRevision : metadata.Revision,
+            Version = (exists ? oldVersion.Version : initialMetadata.PriorVersionCount) + 1,
+            LeaseId = metadata.Lease,
         };
         int length = WriteRecord(record, value, isOverflow, reference);
         if (shouldBuffer)
-            buffered.Put(transaction, key, _record.AsSpan(0, length));
+            bufferedWriter.Put(transaction, key, _record.AsSpan(0, length));
         else
             store.Writer.PutAtFoundPosition(key, _record.AsSpan(0, length), isOverflow);
         if (exists)
-            Supersede(transaction, putIndex, key, old);
+            SupersedeVersion(transaction, putIndex, key, oldVersion);
         bool isChainAnchor = record.Version % VersionFinder.VersionsPerChainAnchor == 0 && _previousVersions.IsBuffered(putIndex);
         if (isChainAnchor)
-            PutHistory(transaction, key, metadata.Revision, metadata.Order, length: 0, isOverflow: false);
+            PutHistory(transaction, key, metadata.Revision, metadata.SubRevision, length: 0, isOverflow: false);
         if (metadata.Lease != 0)
-            store.Writer.Put(transaction, MvccTreeId.Leases, LeaseKey(metadata.Lease, key), default, isOverflow: false);
+            store.Writer.Put(transaction, MvccTreeId.Leases, EncodeLeaseKey(metadata.Lease, key), default, isOverflow: false);
         transaction.EndChange();
         return isChainAnchor;
     }
 
     // Finds a key's newest version. Returns true if the new version should wait outside the leaf. Otherwise it makes the leaf writable for the put.
-    private bool Find(TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayBuffer, out bool exists, out VersionRecord old)
+    private bool FindOldVersion(TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayBuffer, out bool exists, out VersionRecord oldVersion)
     {
-        bool isBuffered = BufferedVersionLookup.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> found);
-        bool shouldBuffer = mayBuffer && (isBuffered || buffered.ShouldBuffer(transaction, key, out found));
+        bool isBuffered = BufferedVersionLookup.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> storedRecord);
+        bool shouldBuffer = mayBuffer && (isBuffered || bufferedWriter.ShouldBuffer(transaction, key, out storedRecord));
         exists = isBuffered || shouldBuffer;
-        old = exists ? CopyPreviousVersion(VersionRecord.Parse(found, isOverflow: false)) : default;
+        oldVersion = exists ? CopyPreviousVersion(VersionRecord.Parse(storedRecord, isOverflow: false)) : default;
         if (shouldBuffer)
             return true;
         if (isBuffered)
-            buffered.RemoveKeys(transaction, key, [.. key, 0]);
-        bool isInLeaf = store.Writer.Find(transaction, MvccTreeId.Keys, key, out found, out bool wasOverflow);
+            bufferedWriter.RemoveKeys(transaction, key, [.. key, 0]);
+        bool isInLeaf = store.Writer.Find(transaction, MvccTreeId.Keys, key, out storedRecord, out bool wasOverflow);
         if (isInLeaf && !exists)
-            old = CopyPreviousVersion(VersionRecord.Parse(found, wasOverflow));
+            oldVersion = CopyPreviousVersion(VersionRecord.Parse(storedRecord, wasOverflow));
         exists = isInLeaf;
-        buffered.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
+        bufferedWriter.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
         return false;
     }
 
@@ -157,10 +161,10 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     /// Writes a deletion's tombstone and change, within the caller's change. The old version must be in the caller's own memory. The caller must
     /// still remove the key from the keys tree.
     /// </summary>
-    public void PutDeletion(TreeTransaction transaction, ReadOnlySpan<byte> key, in VersionRecord old, long revision, int subRevision)
+    public void PutDeletion(TreeTransaction transaction, ReadOnlySpan<byte> key, in VersionRecord oldVersion, long revision, int subRevision)
     {
-        _previousVersions.Begin(1);
-        Supersede(transaction, 0, key, old);
+        _previousVersions.BeginBatch(1);
+        SupersedeVersion(transaction, 0, key, oldVersion);
         int length = new VersionRecord { ModRevision = revision, SubRevision = subRevision }.WriteHeader(_record);
         PutHistory(transaction, key, revision, subRevision, length, isOverflow: false);
         if (_previousVersions.IsInHistory(0))
@@ -168,19 +172,19 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         else
             PutWithPrevious(
                 transaction, (ChangeKind.Delete, false), key, (revision, subRevision), _previousVersions[0], _previousVersions.IsOverflow(0));
-        transaction.WrittenBytes += key.Length + old.Value.Length;
+        transaction.WrittenBytes += key.Length + oldVersion.Value.Length;
     }
 
     /// <summary>Removes consecutive versions of a key from the history tree, and their entries from the revisions tree.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="key">The key.</param>
     /// <param name="positions">Revision and order of each, the newest first.</param>
-    public void RemoveVersions(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<(long Revision, int Order)> positions)
+    public void RemoveVersions(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<(long Revision, int SubRevision)> positions)
     {
         transaction.BeginChange(usesReserve: true);
-        ReadOnlySpan<byte> from = EncodeHistoryKey(ref _historyKey, key, positions[^1].Revision, positions[^1].Order);
-        ReadOnlySpan<byte> to = EncodeHistoryKey(ref _historyEnd, key, positions[0].Revision, positions[0].Order + 1);
-        long count = store.Writer.DeleteRange(transaction, MvccTreeId.History, from, to, isUnbounded: false);
+        ReadOnlySpan<byte> startKey = EncodeHistoryKey(ref _historyKey, key, positions[^1].Revision, positions[^1].SubRevision);
+        ReadOnlySpan<byte> endKey = EncodeHistoryKey(ref _historyEndKey, key, positions[0].Revision, positions[0].SubRevision + 1);
+        long count = store.Writer.DeleteRange(transaction, MvccTreeId.History, startKey, endKey, isUnbounded: false);
         Invariant.Check(count == positions.Length);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         foreach ((long revision, int subRevision) in positions)
@@ -200,16 +204,16 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     /// <param name="kind">The change's kind. A deletion's tombstone is removed too.</param>
     /// <param name="isChainAnchor">Whether it left a chain anchor.</param>
     public void RemoveOlderHistory(
-        TreeTransaction transaction, ReadOnlySpan<byte> key, (long Revision, int Order) position, ChangeKind kind, bool isChainAnchor)
+        TreeTransaction transaction, ReadOnlySpan<byte> key, (long Revision, int SubRevision) position, ChangeKind kind, bool isChainAnchor)
     {
         transaction.BeginChange(usesReserve: true);
         // Check that the entry is still a chain anchor. The version itself overwrites it if the next change had no room to carry that version.
         bool removesEntry = kind == ChangeKind.Delete
-            || (isChainAnchor && IsChainAnchor(transaction, EncodeHistoryKey(ref _historyKey, key, position.Revision, position.Order)));
-        ReadOnlySpan<byte> from = EncodeHistoryKey(ref _historyKey, key, 0, 0);
-        ReadOnlySpan<byte> to = EncodeHistoryKey(ref _historyEnd, key, position.Revision, position.Order + (removesEntry ? 1 : 0));
-        if (HasHistoryIn(transaction, from, to))
-            store.Writer.DeleteRange(transaction, MvccTreeId.History, from, to, isUnbounded: false);
+            || (isChainAnchor && IsChainAnchor(transaction, EncodeHistoryKey(ref _historyKey, key, position.Revision, position.SubRevision)));
+        ReadOnlySpan<byte> startKey = EncodeHistoryKey(ref _historyKey, key, 0, 0);
+        ReadOnlySpan<byte> endKey = EncodeHistoryKey(ref _historyEndKey, key, position.Revision, position.SubRevision + (removesEntry ? 1 : 0));
+        if (HasHistoryIn(transaction, startKey, endKey))
+            store.Writer.DeleteRange(transaction, MvccTreeId.History, startKey, endKey, isUnbounded: false);
         transaction.EndChange();
     }
 
@@ -222,12 +226,12 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     }
 
     /// <summary>Removes the carried version from a change.</summary>
-    public void StripPreviousVersion(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        (long Revision, int Order) position)
+    public void StripPreviousVersion(TreeTransaction transaction, (ChangeKind Kind, bool IsChainAnchor) change, ReadOnlySpan<byte> key,
+        (long Revision, int SubRevision) position)
     {
         transaction.BeginChange(usesReserve: true);
         Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-        HistoryKeyCodec.WriteSuffix(changeKey, position.Revision, position.Order);
+        HistoryKeyCodec.WriteSuffix(changeKey, position.Revision, position.SubRevision);
         // Delete and reinsert the entry, so that underfull pages are merged.
         store.Writer.Delete(transaction, MvccTreeId.Revisions, changeKey);
         transaction.FreeValue(store.Writer.LastRemovedValue);
@@ -236,13 +240,13 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     }
 
     private static bool UsesEmbeddingFormat(TreeTransaction transaction) =>
-        MetaPage.VersionOf(transaction.MetaFields) >= StoreFormat.EmbeddedPreviousVersions;
+        MetaPage.FormatVersionOf(transaction.MetaFields) >= StoreFormat.EmbeddedPreviousVersions;
 
-    private bool CanEmbedPrevious(ReadOnlySpan<byte> key, int replacedLength) =>
-        RevisionEntry.CanEmbedPrevious(store.PageSizeBytes, key.Length, replacedLength);
+    private bool CanEmbedPrevious(ReadOnlySpan<byte> key, int previousVersionLength) =>
+        RevisionEntry.CanEmbedPrevious(store.PageSizeBytes, key.Length, previousVersionLength);
 
-    private void PutWithPrevious(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        (long Revision, int Order) position, ReadOnlySpan<byte> previousVersion, bool isOverflow)
+    private void PutWithPrevious(TreeTransaction transaction, (ChangeKind Kind, bool IsChainAnchor) change, ReadOnlySpan<byte> key,
+        (long Revision, int SubRevision) position, ReadOnlySpan<byte> previousVersion, bool isOverflow)
     {
         RevisionEntry.PutWithPrevious(store, transaction, change, key, position, previousVersion, isOverflow);
         transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += previousVersion.IsEmpty ? 0 : 1;
@@ -253,42 +257,42 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
             && value.IsEmpty;
 
     // Whether a range of the history tree has entries. Checking first avoids the page copies that a delete would make.
-    private static bool HasHistoryIn(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    private static bool HasHistoryIn(TreeTransaction transaction, ReadOnlySpan<byte> startKey, ReadOnlySpan<byte> endKey)
     {
         var history = new TreeCursor(transaction.Reader, transaction.Trees[MvccTreeId.History].Root);
-        if (!history.SeekAtLeast(from) || history.KeyLength != to.Length)
+        if (!history.SeekAtLeast(startKey) || history.KeyLength != endKey.Length)
             return false;
-        Span<byte> found = stackalloc byte[to.Length];
-        history.CopyKey(found);
-        return found.SequenceCompareTo(to) < 0;
+        Span<byte> foundKey = stackalloc byte[endKey.Length];
+        history.CopyKey(foundKey);
+        return foundKey.SequenceCompareTo(endKey) < 0;
     }
 
     // Copies a version out of its page, because the page changes before the version is stored elsewhere.
-    private VersionRecord CopyPreviousVersion(scoped in VersionRecord old)
+    private VersionRecord CopyPreviousVersion(scoped in VersionRecord oldVersion)
     {
-        old.Value.CopyTo(_previousValueBuffer);
-        return old with { Value = _previousValueBuffer.AsSpan(0, old.Value.Length) };
+        oldVersion.Value.CopyTo(_previousValueBuffer);
+        return oldVersion with { Value = _previousValueBuffer.AsSpan(0, oldVersion.Value.Length) };
     }
 
     // Moves a replaced version, with its run reference, to the change that replaces it or to the history tree.
-    private void Supersede(TreeTransaction transaction, int putIndex, ReadOnlySpan<byte> key, VersionRecord old)
+    private void SupersedeVersion(TreeTransaction transaction, int putIndex, ReadOnlySpan<byte> key, VersionRecord oldVersion)
     {
-        if (TransientMatcher.Match(transaction, key, old))
+        if (TransientMatcher.IsTransient(transaction, key, oldVersion))
         {
-            if (old.IsOverflow)
-                transaction.FreeValue(ValueReference.ReadFromEnd(old.Value));
-            old = old with { Value = default, IsOverflow = false };
+            if (oldVersion.IsOverflow)
+                transaction.FreeValue(ValueReference.ReadFromEnd(oldVersion.Value));
+            oldVersion = oldVersion with { Value = default, IsOverflow = false };
         }
-        if (old.Lease != 0)
-            DetachFromLease(transaction, old.Lease, key);
-        int length = old.Write(_record);
+        if (oldVersion.LeaseId != 0)
+            DetachFromLease(transaction, oldVersion.LeaseId, key);
+        int length = oldVersion.Write(_record);
         if (UsesEmbeddingFormat(transaction) && CanEmbedPrevious(key, length) && _previousVersions.HasRoom(length))
         {
-            _previousVersions.Add(putIndex, old);
+            _previousVersions.Add(putIndex, oldVersion);
             return;
         }
         _previousVersions.MarkInHistory(putIndex);
-        PutHistory(transaction, key, old.ModRevision, old.SubRevision, length, old.IsOverflow);
+        PutHistory(transaction, key, oldVersion.ModRevision, oldVersion.SubRevision, length, oldVersion.IsOverflow);
     }
 
     private void PutHistory(TreeTransaction transaction, ReadOnlySpan<byte> key, long revision, int subRevision, int length, bool isOverflow)
@@ -299,14 +303,14 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
 
     private static ReadOnlySpan<byte> EncodeHistoryKey(ref byte[] scratch, ReadOnlySpan<byte> key, long revision, int subRevision)
     {
-        Span<byte> written = ScratchBuffer.Reserve(ref scratch, HistoryKeyCodec.Length(key.Length));
-        return written[..HistoryKeyCodec.Write(written, key, revision, subRevision)];
+        Span<byte> encodedKey = ScratchBuffer.Reserve(ref scratch, HistoryKeyCodec.Length(key.Length));
+        return encodedKey[..HistoryKeyCodec.Write(encodedKey, key, revision, subRevision)];
     }
 
-    private ReadOnlySpan<byte> LeaseKey(long lease, ReadOnlySpan<byte> key)
+    private ReadOnlySpan<byte> EncodeLeaseKey(long leaseId, ReadOnlySpan<byte> key)
     {
-        Span<byte> written = ScratchBuffer.Reserve(ref _leaseKey, LeaseIndex.LeaseIdBytes + key.Length);
-        return written[..LeaseIndex.WriteKey(written, lease, key)];
+        Span<byte> encodedKey = ScratchBuffer.Reserve(ref _leaseKey, LeaseIndex.LeaseIdBytes + key.Length);
+        return encodedKey[..LeaseIndex.WriteKey(encodedKey, leaseId, key)];
     }
 
     private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isOverflow, ValueReference reference)
@@ -315,7 +319,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         if (isOverflow)
         {
             reference.Write(_record.AsSpan(length));
-            return length + OverflowReference.Bytes;
+            return length + OverflowReference.SizeBytes;
         }
         value.CopyTo(_record.AsSpan(length));
         return length + value.Length;

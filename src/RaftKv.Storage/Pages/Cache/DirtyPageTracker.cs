@@ -10,9 +10,9 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     // checkpoint is about to write.
     private const int NearLimitMarginDivisor = 32;
 
-    private Queue<uint> _unwritten = new();     // dirtied since the last freeze, oldest first; writer only
+    private Queue<uint> _unwrittenPages = new();     // dirtied since the last freeze, oldest first; writer only
     private Queue<uint> _dirtyBeforeCheckpoint = new();      // dirtied before the last freeze
-    private readonly Queue<uint> _requeued = new();    // returned unwritten by the background thread; guarded by the cache's lock
+    private readonly Queue<uint> _requeuedPages = new();    // returned unwritten by the background thread; guarded by the cache's lock
     private int _pagesLeftToPrune;
     private long _count;
 
@@ -48,7 +48,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     public void MarkDirtyAgain(uint page)
     {
         table.Find(page)->DirtyState = PageTableEntry.InMemoryOnly;
-        _unwritten.Enqueue(page);
+        _unwrittenPages.Enqueue(page);
     }
 
     /// <summary>Marks handed-off pages as dirty again if they were not written.</summary>
@@ -62,7 +62,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
                 if (entry->DirtyState != PageTableEntry.BeingWritten)
                     continue;
                 entry->DirtyState = PageTableEntry.InMemoryOnly;
-                _requeued.Enqueue(page);
+                _requeuedPages.Enqueue(page);
             }
         }
     }
@@ -74,19 +74,19 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     {
         _count++;
         if (isWriterChange)
-            _unwritten.Enqueue(page);
+            _unwrittenPages.Enqueue(page);
     }
 
     /// <summary>Decrements the count of dirty pages. Under the cache's lock.</summary>
-    public void Remove() => _count--;
+    public void DecrementCount() => _count--;
 
     /// <summary>Assigns the current dirty pages to the checkpoint that is starting. Writer only.</summary>
     /// <remarks>The checkpoint skips replaced pages that only an open reader can reach. Those pages are spilled afterwards.</remarks>
     public void AssignToCheckpoint()
     {
         if (_dirtyBeforeCheckpoint.Count == 0)
-            (_unwritten, _dirtyBeforeCheckpoint) = (_dirtyBeforeCheckpoint, _unwritten);
-        while (_unwritten.TryDequeue(out uint page))
+            (_unwrittenPages, _dirtyBeforeCheckpoint) = (_dirtyBeforeCheckpoint, _unwrittenPages);
+        while (_unwrittenPages.TryDequeue(out uint page))
             _dirtyBeforeCheckpoint.Enqueue(page);
         _pagesLeftToPrune = _dirtyBeforeCheckpoint.Count;
     }
@@ -94,11 +94,11 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <summary>
     /// Removes the pages that the last checkpoint wrote from the queue, a few at a time. Returns true if more remain. Call it between transactions.
     /// </summary>
-    public bool PruneCheckpointedPages(int pages)
+    public bool PruneCheckpointedPages(int pagesMax)
     {
         lock (cacheLock)
         {
-            for (; pages > 0 && _pagesLeftToPrune > 0 && _dirtyBeforeCheckpoint.TryDequeue(out uint page); pages--, _pagesLeftToPrune--)
+            for (; pagesMax > 0 && _pagesLeftToPrune > 0 && _dirtyBeforeCheckpoint.TryDequeue(out uint page); pagesMax--, _pagesLeftToPrune--)
             {
                 if (IsDirty(page))
                     _dirtyBeforeCheckpoint.Enqueue(page);
@@ -112,44 +112,44 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// </summary>
     /// <param name="pages">Receives them.</param>
     /// <param name="pagesMax">The maximum number of pages to take.</param>
-    /// <param name="checkpointTransaction">The newest transaction in the running checkpoint, or 0 if none is running.</param>
-    public void TakeSpillable(List<uint> pages, int pagesMax, long checkpointTransaction)
+    /// <param name="checkpointTransactionId">The newest transaction in the running checkpoint, or 0 if none is running.</param>
+    public void TakeSpillable(List<uint> pages, int pagesMax, long checkpointTransactionId)
     {
         lock (cacheLock)
         {
-            while (_requeued.TryDequeue(out uint page))
-                _unwritten.Enqueue(page);
+            while (_requeuedPages.TryDequeue(out uint page))
+                _unwrittenPages.Enqueue(page);
         }
-        if (checkpointTransaction == 0)
-            TakeSpillable(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransaction);
-        TakeSpillable(_unwritten, pages, pagesMax, checkpointTransaction);
+        if (checkpointTransactionId == 0)
+            TakeSpillable(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransactionId);
+        TakeSpillable(_unwrittenPages, pages, pagesMax, checkpointTransactionId);
     }
 
     /// <summary>Selects the given pages that are dirty and not part of a running checkpoint. Writer only, with its reader pinned.</summary>
-    public void ListDirty(List<uint> pages, List<uint> dirty, long checkpointTransaction)
+    public void ListDirty(List<uint> pages, List<uint> dirtyPages, long checkpointTransactionId)
     {
         foreach (uint page in pages)
         {
-            if (IsDirty(page) && new NodePage((byte*)table.Find(page)->FrameAddress).Transaction > checkpointTransaction)
-                dirty.Add(page);
+            if (IsDirty(page) && new NodePage((byte*)table.Find(page)->FrameAddress).TransactionId > checkpointTransactionId)
+                dirtyPages.Add(page);
         }
     }
 
-    private void TakeSpillable(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointTransaction)
+    private void TakeSpillable(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointTransactionId)
     {
-        for (int attempts = 4 * pagesMax; attempts > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attempts--)
+        for (int attemptsLeft = 4 * pagesMax; attemptsLeft > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attemptsLeft--)
         {
             if (!IsDirty(page))
                 continue;
             PageTableEntry* entry = table.Find(page);
-            if (new NodePage((byte*)entry->FrameAddress).Transaction <= checkpointTransaction)
+            if (new NodePage((byte*)entry->FrameAddress).TransactionId <= checkpointTransactionId)
                 continue;
-            if (entry->Referenced == 0)
+            if (entry->ReferencedBit == 0)
             {
                 pages.Add(page);
                 continue;
             }
-            entry->Referenced = 0;
+            entry->ReferencedBit = 0;
             queue.Enqueue(page);
         }
     }

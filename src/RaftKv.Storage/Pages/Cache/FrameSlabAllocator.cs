@@ -6,48 +6,48 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 internal sealed unsafe class FrameSlabAllocator(int frameBytes, long framesMax) : IDisposable
 {
-    private readonly List<long> _slabs = [];
+    private readonly List<long> _slabAddresses = [];
     private long _bytesLeft = framesMax * frameBytes;
     private int _slabBytes;
-    private int _used;
+    private int _usedSlabBytes;
 
     /// <summary>The bytes of committed memory.</summary>
     public long CommittedBytes { get; private set; }
 
     /// <summary>Returns a frame that was never used. The caller must not exceed the maximum number of frames.</summary>
-    public long Take()
+    public long AllocateFrame()
     {
-        if (_used == _slabBytes)
+        if (_usedSlabBytes == _slabBytes)
             AddSlab();
-        long frame = _slabs[^1] + _used;
-        NativeSlabMemory.Touch((byte*)frame, frameBytes);
-        _used += frameBytes;
-        if (_slabs.Count == 1)
+        long frameAddress = _slabAddresses[^1] + _usedSlabBytes;
+        NativeSlabMemory.TouchEachPage((byte*)frameAddress, frameBytes);
+        _usedSlabBytes += frameBytes;
+        if (_slabAddresses.Count == 1)
             CommittedBytes += frameBytes;
-        return frame;
+        return frameAddress;
     }
 
     private void AddSlab()
     {
         if (_slabBytes == NativeSlabMemory.SlabBytes)
-            NativeSlabMemory.AdviseHugePage((byte*)_slabs[^1]);
+            NativeSlabMemory.AdviseHugePage((byte*)_slabAddresses[^1]);
         _slabBytes = (int)Math.Min(_bytesLeft, NativeSlabMemory.SlabBytes);
         Invariant.Check(_slabBytes > 0);
         _bytesLeft -= _slabBytes;
-        _used = 0;
-        _slabs.Add((long)NativeSlabMemory.AllocateSlab(_slabBytes));
-        if (_slabs.Count == 1)
+        _usedSlabBytes = 0;
+        _slabAddresses.Add((long)NativeSlabMemory.AllocateSlab(_slabBytes));
+        if (_slabAddresses.Count == 1)
             return;
         CommittedBytes += _slabBytes;
-        NativeSlabMemory.Prefault((byte*)_slabs[^1], _slabBytes);
+        NativeSlabMemory.Prefault((byte*)_slabAddresses[^1], _slabBytes);
     }
 
     public void Dispose()
     {
-        foreach (long slab in _slabs)
-            NativeSlabMemory.FreeSlab((byte*)slab);
-        _slabs.Clear();
-        _slabBytes = _used = 0;
+        foreach (long slabAddress in _slabAddresses)
+            NativeSlabMemory.FreeSlab((byte*)slabAddress);
+        _slabAddresses.Clear();
+        _slabBytes = _usedSlabBytes = 0;
         _bytesLeft = 0;
     }
 }

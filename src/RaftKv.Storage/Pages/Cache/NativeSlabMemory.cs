@@ -40,10 +40,10 @@ internal static unsafe partial class NativeSlabMemory
     /// The runtime's memory copy reads its destination first, as a check. On untouched memory, that read would map the shared zero page, and the
     /// following write would then have to unmap it on every processor.
     /// </remarks>
-    public static void Touch(byte* memory, int bytes)
+    public static void TouchEachPage(byte* memory, int bytes)
     {
-        for (int at = 0; at < bytes; at += SystemPageBytes)
-            memory[at] = 0;
+        for (int offset = 0; offset < bytes; offset += SystemPageBytes)
+            memory[offset] = 0;
     }
 
     public static void FreeSlab(byte* slab) => NativeMemory.AlignedFree(slab);

@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Pages;
 /// </remarks>
 internal sealed unsafe class PageFrameAllocator : IDisposable
 {
-    private const int EvictionBatch = 64;
+    private const int EvictionBatchSize = 64;
     private const int SpinsBeforeSleep = 256;
 
     private const string InUseReason = "is in use by running operations";
@@ -35,7 +35,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         _readers = readers;
         _table = table;
         _frames = new PageFramePool(readers, table, file.PageSizeBytes, budgetBytes);
-        _spareFramesMin = (int)Math.Min(2 * EvictionBatch, _frames.FrameBudget / 8);
+        _spareFramesMin = (int)Math.Min(2 * EvictionBatchSize, _frames.FrameBudget / 8);
     }
 
     /// <summary>The limit on dirty pages, three quarters of the page budget. More would leave too little room for reads.</summary>
@@ -56,8 +56,8 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         {
             lock (_lock)
             {
-                if (TryTake(reader, out long frame))
-                    return frame;
+                if (TryTake(reader, out long frameAddress))
+                    return frameAddress;
             }
             // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
             startedAt ??= TimeProvider.System.GetTimestamp();
@@ -67,32 +67,32 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     }
 
     /// <summary>Takes a frame if that is possible without waiting.</summary>
-    public bool TryTake(ReaderSlot reader, out long frame)
+    public bool TryTake(ReaderSlot reader, out long frameAddress)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         EvictAhead();
         if (_frames.AvailableFrames > 1)
             _ = _frames.TryGrowTable();
-        frame = 0;
+        frameAddress = 0;
         if (_frames.AvailableFrames <= 0 && !_readers.IsOldestAccess(reader))
             return false;
-        return _frames.TryTake(out frame) ? true : throw CreateCacheFullError(InUseReason);
+        return _frames.TryTake(out frameAddress) ? true : throw CreateCacheFullError(InUseReason);
     }
 
     /// <summary>Frees a frame that no reader can access.</summary>
-    public void Free(long frame) => _frames.Free(frame);
+    public void Free(long frameAddress) => _frames.Free(frameAddress);
 
     /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
-    public void Retire(long frame) => _frames.Retire(frame);
+    public void Retire(long frameAddress) => _frames.Retire(frameAddress);
 
     /// <summary>
     /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
     /// </summary>
-    public PageTableEntry* GetOrAddEntry(uint page, long frame)
+    public PageTableEntry* GetOrAddEntry(uint page, long frameAddress)
     {
         if (_frames.TryGrowTable())
             return _table.Add(page);
-        _frames.Free(frame);
+        _frames.Free(frameAddress);
         throw CreateCacheFullError(InUseReason);
     }
 
@@ -107,7 +107,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
         if (_frames.FreeOrRetiredFrames < 2 * _spareFramesMin && --_evictionBackoff < 0)
         {
-            _evictionBackoff = Evict() > 0 ? 0 : EvictionBatch;
+            _evictionBackoff = Evict() > 0 ? 0 : EvictionBatchSize;
             _readers.AdvanceEpoch();     // so that new accesses do not delay the reuse of these frames
         }
         _frames.FreeRetired();
@@ -115,44 +115,44 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
 
     private int Evict()
     {
-        uint leaves = _table.LeafEnd;
-        int evicted = 0;
-        for (ulong scanned = 0; scanned < 2UL * leaves && evicted < EvictionBatch;)
+        uint leafCount = _table.LeafIndexEnd;
+        int evictedCount = 0;
+        for (ulong scannedLeafCount = 0; scannedLeafCount < 2UL * leafCount && evictedCount < EvictionBatchSize;)
         {
-            if (_clockHand >= leaves)
+            if (_clockHand >= leafCount)
                 _clockHand = 0;
-            PageTableEntry* entries = _table.Leaf(_clockHand);
-            uint step = 1;
+            PageTableEntry* entries = _table.GetLeaf(_clockHand);
+            uint leavesToAdvance = 1;
             if (entries == null)
-                step = _table.LeavesToSkip(_clockHand);
-            else if (!EvictFrom(entries, ref evicted))
-                _frames.RetireTableNode(_table.Remove(_clockHand));
-            _clockHand += step;
-            scanned += step;
+                leavesToAdvance = _table.LeavesToSkip(_clockHand);
+            else if (!EvictFrom(entries, ref evictedCount))
+                _frames.RetireTableNode(_table.RemoveLeaf(_clockHand));
+            _clockHand += leavesToAdvance;
+            scannedLeafCount += leavesToAdvance;
         }
-        return evicted;
+        return evictedCount;
     }
 
     // Evicts pages from one leaf of the page table. Returns true if any of the leaf's entries is still needed.
-    private bool EvictFrom(PageTableEntry* entries, ref int evicted)
+    private bool EvictFrom(PageTableEntry* entries, ref int evictedCount)
     {
-        bool isUsed = false;
+        bool isLeafInUse = false;
         for (int i = 0; i < PageTable.EntriesPerLeaf; i++)
         {
             PageTableEntry* entry = entries + i;
             if (entry->FrameAddress != 0 && entry->DirtyState == 0)
             {
-                if (entry->Referenced == 0)
+                if (entry->ReferencedBit == 0)
                 {
                     _frames.Retire(entry->FrameAddress);
                     Volatile.Write(ref entry->FrameAddress, 0);
-                    evicted++;
+                    evictedCount++;
                 }
-                entry->Referenced = 0;
+                entry->ReferencedBit = 0;
             }
-            isUsed |= entry->FrameAddress != 0 || (entry->WriteState | entry->DirtyState | entry->LacksChildChecksums) != 0;
+            isLeafInUse |= entry->FrameAddress != 0 || (entry->WriteState | entry->DirtyState | entry->LacksChildChecksums) != 0;
         }
-        return isUsed;
+        return isLeafInUse;
     }
 
     public void Dispose()

@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Pages;
 internal sealed unsafe class PageFramePool : IDisposable
 {
     private const int FramesMin = 320;
-    private const int ReserveMin = 64;
+    private const int ReserveFramesMin = 64;
     private const int ReserveDivisor = 16;
     private const int TableRootDivisor = 128;
 
@@ -20,49 +20,49 @@ internal sealed unsafe class PageFramePool : IDisposable
     private readonly int _pageSizeBytes;
     private readonly long _framesMax;
     private readonly FrameSlabAllocator _slabs;
-    private readonly Stack<long> _free = new();
+    private readonly Stack<long> _freeFrames = new();
     private readonly Queue<RetiredMemory> _retired = new();
-    private readonly List<long> _pinned = [];
-    private long _allocatedFrames;
-    private long _tableFrames;
+    private readonly List<long> _pinnedFrames = [];
+    private long _allocatedFrameCount;
+    private long _pageTableFrameCount;
 
     public PageFramePool(ReaderRegistry readers, PageTable table, int pageSizeBytes, long budgetBytes)
     {
         _readers = readers;
         _table = table;
         _pageSizeBytes = pageSizeBytes;
-        long frames = Math.Max(budgetBytes / pageSizeBytes, FramesMin);
-        _framesMax = frames - frames / TableRootDivisor;
-        FrameBudget = _framesMax - Math.Max(frames / ReserveDivisor, ReserveMin);
+        long frameCount = Math.Max(budgetBytes / pageSizeBytes, FramesMin);
+        _framesMax = frameCount - frameCount / TableRootDivisor;
+        FrameBudget = _framesMax - Math.Max(frameCount / ReserveDivisor, ReserveFramesMin);
         _slabs = new FrameSlabAllocator(pageSizeBytes, _framesMax);
     }
 
-    private readonly record struct RetiredMemory(long Memory, long Epoch, bool IsTableNode);
+    private readonly record struct RetiredMemory(long Address, long Epoch, bool IsTableNode);
 
     /// <summary>The number of frames, excluding the reserve.</summary>
     public long FrameBudget { get; }
 
     /// <summary>The number of frames in <see cref="FrameBudget"/> that are currently available for pages.</summary>
-    public long PagesMax => Math.Max(FrameBudget - Volatile.Read(ref _tableFrames), FrameBudget / 4);
+    public long PagesMax => Math.Max(FrameBudget - Volatile.Read(ref _pageTableFrameCount), FrameBudget / 4);
 
     /// <summary>The frames that are free or retired, excluding the reserve.</summary>
     public long FreeOrRetiredFrames => AvailableFrames + _retired.Count;
 
     /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
-    public long AvailableFrames => _free.Count + FrameBudget - _allocatedFrames;
+    public long AvailableFrames => _freeFrames.Count + FrameBudget - _allocatedFrameCount;
 
     /// <summary>Bytes of native memory in use.</summary>
     public long Bytes => _slabs.CommittedBytes + _table.RootBytes;
 
     /// <summary>Takes an uninitialized frame, from the reserve if necessary. Returns false if there is none.</summary>
-    public bool TryTake(out long frame)
+    public bool TryTake(out long frameAddress)
     {
-        if (_free.TryPop(out frame))
+        if (_freeFrames.TryPop(out frameAddress))
             return true;
-        if (_allocatedFrames == _framesMax)
+        if (_allocatedFrameCount == _framesMax)
             return false;
-        _allocatedFrames++;
-        frame = _slabs.Take();
+        _allocatedFrameCount++;
+        frameAddress = _slabs.AllocateFrame();
         return true;
     }
 
@@ -71,19 +71,19 @@ internal sealed unsafe class PageFramePool : IDisposable
     {
         while (!_table.HasFreeNodes)
         {
-            if (!TryTake(out long frame))
+            if (!TryTake(out long frameAddress))
                 return false;
-            _tableFrames++;
-            _table.AddNodeMemory((byte*)frame, _pageSizeBytes);
+            _pageTableFrameCount++;
+            _table.AddNodeMemory((byte*)frameAddress, _pageSizeBytes);
         }
         return true;
     }
 
     /// <summary>Frees a frame that no reader can access.</summary>
-    public void Free(long frame) => _free.Push(frame);
+    public void Free(long frameAddress) => _freeFrames.Push(frameAddress);
 
     /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
-    public void Retire(long frame) => _retired.Enqueue(new RetiredMemory(frame, _readers.Epoch, false));
+    public void Retire(long frameAddress) => _retired.Enqueue(new RetiredMemory(frameAddress, _readers.Epoch, false));
 
     /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
     public void RetireTableNode(long node) => _retired.Enqueue(new RetiredMemory(node, _readers.Epoch, true));
@@ -97,24 +97,24 @@ internal sealed unsafe class PageFramePool : IDisposable
             return;
         if (_retired.Peek().Epoch == _readers.Epoch)
             _readers.AdvanceEpoch();
-        long oldest = _readers.OldestAccessEpoch();
-        _readers.ListPinnedFrames(_pinned);       // read this second: a reader publishes its held frame before it ends its access
-        for (int i = _retired.Count; i > 0 && _retired.Peek().Epoch < oldest; i--)
+        long oldestEpoch = _readers.OldestAccessEpoch();
+        _readers.ListPinnedFrames(_pinnedFrames);       // read this second: a reader publishes its held frame before it ends its access
+        for (int i = _retired.Count; i > 0 && _retired.Peek().Epoch < oldestEpoch; i--)
         {
             RetiredMemory retired = _retired.Dequeue();
             if (retired.IsTableNode)
-                _table.ReturnNode(retired.Memory);
-            else if (_pinned.Contains(retired.Memory))
-                Retire(retired.Memory);
+                _table.ReturnNode(retired.Address);
+            else if (_pinnedFrames.Contains(retired.Address))
+                Retire(retired.Address);
             else
-                Free(retired.Memory);
+                Free(retired.Address);
         }
     }
 
     public void Dispose()
     {
         _slabs.Dispose();
-        _free.Clear();
-        _allocatedFrames = 0;
+        _freeFrames.Clear();
+        _allocatedFrameCount = 0;
     }
 }

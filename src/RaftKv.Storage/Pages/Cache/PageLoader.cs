@@ -38,7 +38,7 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
         {
             var bytes = new Span<byte>(frame, file.PageSizeBytes);
             file.ReadUnchecked(file.OffsetOf(page), bytes);
-            if (!PageFile.Matches(checksum, bytes))
+            if (!PageFile.ChecksumMatches(checksum, bytes))
                 return null;
             if (new NodePage(frame).Validate(page, file.PageSizeBytes) is string defect)
                 throw file.ReportCorruption(page, defect);

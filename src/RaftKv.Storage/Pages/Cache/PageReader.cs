@@ -34,7 +34,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void UnpinExcept(NodePage page)
     {
-        Volatile.Write(ref slot.PinnedFrame, (long)page.Start);
+        Volatile.Write(ref slot.PinnedFrameAddress, (long)page.Start);
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);    // in this order: see FramePool.FreeRetired
     }
 
@@ -42,7 +42,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     public void Unpin()
     {
         PinVersion++;
-        Volatile.Write(ref slot.PinnedFrame, 0);
+        Volatile.Write(ref slot.PinnedFrameAddress, 0);
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);
     }
 

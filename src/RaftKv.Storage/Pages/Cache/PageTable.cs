@@ -35,7 +35,7 @@ internal sealed unsafe class PageTable : IDisposable
     public PageTable() => GrowRoot(InitialRootLength);
 
     /// <summary>Leaves below this number may exist.</summary>
-    public uint LeafEnd { get; private set; }
+    public uint LeafIndexEnd { get; private set; }
 
     /// <summary>The native memory of the root arrays, in addition to the pieces.</summary>
     public long RootBytes { get; private set; }
@@ -47,32 +47,32 @@ internal sealed unsafe class PageTable : IDisposable
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public PageTableEntry* Find(uint page)
     {
-        PageTableEntry* leaf = Leaf(page >> LeafShift);
+        PageTableEntry* leaf = GetLeaf(page >> LeafShift);
         return leaf == null ? null : leaf + (page & (EntriesPerLeaf - 1));
     }
 
     /// <summary>Returns a leaf's entries, or null if the leaf does not exist.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public PageTableEntry* Leaf(uint leaf)
+    public PageTableEntry* GetLeaf(uint leafIndex)
     {
         // Read the length first, because it is published after the root array.
-        if (leaf >> BranchShift >= Volatile.Read(ref _rootLength))
+        if (leafIndex >> BranchShift >= Volatile.Read(ref _rootLength))
             return null;
-        PageTableEntry** branch = _root[leaf >> BranchShift];
-        return branch == null ? null : branch[leaf & BranchMask];
+        PageTableEntry** branch = _root[leafIndex >> BranchShift];
+        return branch == null ? null : branch[leafIndex & BranchMask];
     }
 
     /// <summary>
     /// Returns how many leaves a scan can skip from a missing leaf: the rest of the branch if the branch is missing too, and otherwise 1.
     /// </summary>
-    public uint LeavesToSkip(uint leaf)
-        => leaf >> BranchShift < _rootLength && _root[leaf >> BranchShift] != null ? 1 : BranchMask + 1 - (leaf & BranchMask);
+    public uint LeavesToSkip(uint leafIndex)
+        => leafIndex >> BranchShift < _rootLength && _root[leafIndex >> BranchShift] != null ? 1 : BranchMask + 1 - (leafIndex & BranchMask);
 
     /// <summary>Adds memory for the table's nodes.</summary>
     public void AddNodeMemory(byte* memory, int bytes)
     {
-        for (int at = 0; at + NodeBytes <= bytes; at += NodeBytes)
-            _freeNodes.Push((long)(memory + at));
+        for (int offset = 0; offset + NodeBytes <= bytes; offset += NodeBytes)
+            _freeNodes.Push((long)(memory + offset));
     }
 
     /// <summary>Reuses the memory of a leaf that no reader can access any more.</summary>
@@ -81,25 +81,25 @@ internal sealed unsafe class PageTable : IDisposable
     /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasFreeNodes"/> must be true.</summary>
     public PageTableEntry* Add(uint page)
     {
-        uint leaf = page >> LeafShift;
-        if (leaf >> BranchShift >= _rootLength)
-            GrowRoot(Math.Max(2 * _rootLength, (leaf >> BranchShift) + 1));
-        ref PageTableEntry** branch = ref _root[leaf >> BranchShift];
+        uint leafIndex = page >> LeafShift;
+        if (leafIndex >> BranchShift >= _rootLength)
+            GrowRoot(Math.Max(2 * _rootLength, (leafIndex >> BranchShift) + 1));
+        ref PageTableEntry** branch = ref _root[leafIndex >> BranchShift];
         if (branch == null)
             branch = (PageTableEntry**)AllocateNode();
-        ref PageTableEntry* entries = ref branch[leaf & BranchMask];
+        ref PageTableEntry* entries = ref branch[leafIndex & BranchMask];
         if (entries == null)
         {
             entries = (PageTableEntry*)AllocateNode();
-            LeafEnd = Math.Max(LeafEnd, leaf + 1);
+            LeafIndexEnd = Math.Max(LeafIndexEnd, leafIndex + 1);
         }
         return entries + (page & (EntriesPerLeaf - 1));
     }
 
     /// <summary>Unlinks a leaf whose entries are all unused, and returns its memory.</summary>
-    public long Remove(uint leaf)
+    public long RemoveLeaf(uint leafIndex)
     {
-        ref PageTableEntry* entries = ref _root[leaf >> BranchShift][leaf & BranchMask];
+        ref PageTableEntry* entries = ref _root[leafIndex >> BranchShift][leafIndex & BranchMask];
         long node = (long)entries;
         entries = null;
         return node;

@@ -31,5 +31,5 @@ internal struct PageTableEntry
     public byte LacksChildChecksums;
 
     /// <summary>Set to 1 on each use. The clock algorithm clears it, and evicts pages where it is 0.</summary>
-    public byte Referenced;
+    public byte ReferencedBit;
 }

@@ -28,7 +28,7 @@ internal sealed unsafe class PendingChecksumTracker(
 
     /// <summary>Records that a page's current bytes are in the file, possibly without the checksums of its unwritten children.</summary>
     public void MarkSpilled(uint page, uint checksum)
-        => Mark(page, checksum, hasChildChecksums: new NodePage((byte*)table.Find(page)->FrameAddress).IsLeaf);
+        => RecordChecksum(page, checksum, hasChildChecksums: new NodePage((byte*)table.Find(page)->FrameAddress).IsLeaf);
 
     /// <summary>Like <see cref="MarkSpilled"/>, for a background write. It does nothing if the page was changed in the meantime.</summary>
     public void MarkWrittenInBackground(uint page, uint checksum)
@@ -41,9 +41,9 @@ internal sealed unsafe class PendingChecksumTracker(
     }
 
     /// <summary>Records that the page's current bytes are in the file.</summary>
-    public void MarkWritten(uint page, uint checksum) => Mark(page, checksum, hasChildChecksums: true);
+    public void MarkWritten(uint page, uint checksum) => RecordChecksum(page, checksum, hasChildChecksums: true);
 
-    private void Mark(uint page, uint checksum, bool hasChildChecksums)
+    private void RecordChecksum(uint page, uint checksum, bool hasChildChecksums)
     {
         lock (cacheLock)
         {
@@ -55,7 +55,7 @@ internal sealed unsafe class PendingChecksumTracker(
             if (entry->DirtyState == 0)
                 return;
             Volatile.Write(ref entry->DirtyState, 0);
-            dirty.Remove();
+            dirty.DecrementCount();
         }
     }
 
@@ -112,8 +112,8 @@ internal sealed unsafe class PendingChecksumTracker(
     /// <summary>
     /// Discards checksums that are no longer needed, a few page table leaves at a time. Call it between transactions, after a checkpoint.
     /// </summary>
-    /// <param name="leaf">The first leaf to process. Receives the leaf to continue from.</param>
-    /// <param name="leaves">How many leaves to look at.</param>
+    /// <param name="leafIndex">The first leaf to process. Receives the leaf to continue from.</param>
+    /// <param name="leafCount">How many leaves to look at.</param>
     /// <param name="mayDiscard">Whether checksums may be discarded, which requires that no open reader is older than the checkpoint.</param>
     /// <param name="roots">The checkpoint's root pages. Their pointers are not stored in a page, and are never sealed.</param>
     /// <returns>Whether more leaves remain.</returns>
@@ -124,25 +124,25 @@ internal sealed unsafe class PendingChecksumTracker(
     /// seals it (<see cref="FillChildChecksums(NodePage)"/>).</para>
     /// <para>A page that was spilled without its children's checksums will be written again, so its checksum is kept until then.</para>
     /// </remarks>
-    public bool Prune(ref uint leaf, uint leaves, bool mayDiscard, ReadOnlySpan<uint> roots)
+    public bool Prune(ref uint leafIndex, uint leafCount, bool mayDiscard, ReadOnlySpan<uint> roots)
     {
         lock (cacheLock)
         {
-            uint end = Math.Min(table.LeafEnd, leaf + leaves);
-            for (; leaf < end; leaf++)
+            uint endLeafIndex = Math.Min(table.LeafIndexEnd, leafIndex + leafCount);
+            for (; leafIndex < endLeafIndex; leafIndex++)
             {
-                PageTableEntry* entries = table.Leaf(leaf);
+                PageTableEntry* entries = table.GetLeaf(leafIndex);
                 for (uint i = 0; entries != null && i < PageTable.EntriesPerLeaf; i++)
                 {
                     PageTableEntry* entry = entries + i;
                     if (entry->WriteState == WrittenSinceCheckpoint)
                         entry->WriteState = WrittenBeforeCheckpoint;
                     else if (entry->WriteState != 0 && mayDiscard && (entry->LacksChildChecksums | entry->DirtyState) == 0
-                        && !roots.Contains(leaf * PageTable.EntriesPerLeaf + i))
+                        && !roots.Contains(leafIndex * PageTable.EntriesPerLeaf + i))
                         entry->WriteState = 0;
                 }
             }
-            return leaf < table.LeafEnd;
+            return leafIndex < table.LeafIndexEnd;
         }
     }
 }

@@ -21,11 +21,11 @@ internal sealed class ReaderRegistry
         while (true)
         {
             ReaderSlot[] slots = Volatile.Read(ref _slots);
-            int start = Environment.CurrentManagedThreadId;
+            int startIndex = Environment.CurrentManagedThreadId;
             for (int i = 0; i < slots.Length; i++)
             {
-                ReaderSlot slot = slots[(start + i) % slots.Length];
-                if (Volatile.Read(ref slot.InUse) == 0 && Interlocked.CompareExchange(ref slot.InUse, 1, 0) == 0)
+                ReaderSlot slot = slots[(startIndex + i) % slots.Length];
+                if (Volatile.Read(ref slot.InUseFlag) == 0 && Interlocked.CompareExchange(ref slot.InUseFlag, 1, 0) == 0)
                     return slot;
             }
             lock (_growLock)
@@ -39,32 +39,32 @@ internal sealed class ReaderRegistry
     public static void Release(ReaderSlot slot)
     {
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);
-        Volatile.Write(ref slot.PinnedFrame, 0);
-        Volatile.Write(ref slot.Snapshot, ReaderSlot.Idle);
-        Volatile.Write(ref slot.InUse, 0);
+        Volatile.Write(ref slot.PinnedFrameAddress, 0);
+        Volatile.Write(ref slot.SnapshotTransactionId, ReaderSlot.Idle);
+        Volatile.Write(ref slot.InUseFlag, 0);
     }
 
-    /// <summary>Returns the oldest snapshot that any reader uses, or <paramref name="current"/> if none is older.</summary>
-    public long OldestSnapshot(long current)
+    /// <summary>Returns the oldest snapshot that any reader uses, or <paramref name="currentTransactionId"/> if none is older.</summary>
+    public long OldestSnapshot(long currentTransactionId)
     {
         Interlocked.MemoryBarrier();
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
-            current = Math.Min(current, Volatile.Read(ref slot.Snapshot));
-        return current;
+            currentTransactionId = Math.Min(currentTransactionId, Volatile.Read(ref slot.SnapshotTransactionId));
+        return currentTransactionId;
     }
 
     /// <summary>Returns the newest snapshot in use at or before the given transaction, or <see cref="ReaderSlot.Idle"/> if there is none.</summary>
-    public long NewestSnapshotUpTo(long transaction)
+    public long NewestSnapshotUpTo(long transactionId)
     {
         Interlocked.MemoryBarrier();
-        long newest = -1;
+        long newestSnapshot = -1;
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
-            long snapshot = Volatile.Read(ref slot.Snapshot);
-            if (snapshot <= transaction)
-                newest = Math.Max(newest, snapshot);
+            long snapshot = Volatile.Read(ref slot.SnapshotTransactionId);
+            if (snapshot <= transactionId)
+                newestSnapshot = Math.Max(newestSnapshot, snapshot);
         }
-        return newest < 0 ? ReaderSlot.Idle : newest;
+        return newestSnapshot < 0 ? ReaderSlot.Idle : newestSnapshot;
     }
 
     /// <summary>Whether any reader's snapshot is at or after <c>first</c> and before <c>end</c>.</summary>
@@ -73,7 +73,7 @@ internal sealed class ReaderRegistry
         Interlocked.MemoryBarrier();
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
-            long snapshot = Volatile.Read(ref slot.Snapshot);
+            long snapshot = Volatile.Read(ref slot.SnapshotTransactionId);
             if (snapshot >= first && snapshot < end)
                 return true;
         }
@@ -84,10 +84,10 @@ internal sealed class ReaderRegistry
     public long OldestAccessEpoch()
     {
         Interlocked.MemoryBarrier();
-        long oldest = Epoch;
+        long oldestEpoch = Epoch;
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
-            oldest = Math.Min(oldest, Volatile.Read(ref slot.AccessEpoch));
-        return oldest;
+            oldestEpoch = Math.Min(oldestEpoch, Volatile.Read(ref slot.AccessEpoch));
+        return oldestEpoch;
     }
 
     /// <summary>
@@ -98,8 +98,8 @@ internal sealed class ReaderRegistry
         long epoch = Volatile.Read(ref reader.AccessEpoch);
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
-            long other = Volatile.Read(ref slot.AccessEpoch);
-            if (other < epoch || (other == epoch && slot.Number < reader.Number))
+            long otherEpoch = Volatile.Read(ref slot.AccessEpoch);
+            if (otherEpoch < epoch || (otherEpoch == epoch && slot.SlotIndex < reader.SlotIndex))
                 return false;
         }
         return true;
@@ -111,7 +111,7 @@ internal sealed class ReaderRegistry
         frames.Clear();
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
-            long frame = Volatile.Read(ref slot.PinnedFrame);
+            long frame = Volatile.Read(ref slot.PinnedFrameAddress);
             if (frame != 0)
                 frames.Add(frame);
         }
@@ -122,7 +122,7 @@ internal sealed class ReaderRegistry
     {
         int count = 0;
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
-            count += Volatile.Read(ref slot.InUse);
+            count += Volatile.Read(ref slot.InUseFlag);
         return count;
     }
 

@@ -4,26 +4,26 @@ namespace RaftKv.Storage.Pages;
 
 /// <summary>One reader's registration, padded to avoid false sharing.</summary>
 [StructLayout(LayoutKind.Explicit, Size = 192)]
-internal sealed class ReaderSlot(int number)
+internal sealed class ReaderSlot(int slotIndex)
 {
     public const long Idle = long.MaxValue;
 
     /// <summary>
     /// The transaction that the reader sees, or <see cref="Idle"/>. Pages freed by later transactions are not reused while it is set.
     /// </summary>
-    [FieldOffset(64)] public long Snapshot = Idle;
+    [FieldOffset(64)] public long SnapshotTransactionId = Idle;
 
     /// <summary>The epoch in which the reader's access began, or <see cref="Idle"/>. Frames unlinked since then are not reused.</summary>
     [FieldOffset(72)] public long AccessEpoch = Idle;
 
     /// <summary>The frame that the reader keeps pinned while it is idle, or 0 for none.</summary>
-    [FieldOffset(80)] public long PinnedFrame;
+    [FieldOffset(80)] public long PinnedFrameAddress;
 
     /// <summary>Breaks ties between accesses that began in the same epoch.</summary>
-    [FieldOffset(92)] public readonly int Number = number;
+    [FieldOffset(92)] public readonly int SlotIndex = slotIndex;
 
     /// <summary>1 while some reader owns the slot.</summary>
-    [FieldOffset(88)] public int InUse;
+    [FieldOffset(88)] public int InUseFlag;
 
     /// <summary>A reusable reader for single lookups through this slot. It is created on first use.</summary>
     [FieldOffset(96)] public PageReader? LookupReader;

@@ -17,8 +17,8 @@ internal sealed unsafe class TreePageCache : IDisposable
         File = file;
         PageSizeBytes = file.PageSizeBytes;
         _frames = new PageFrameAllocator(_lock, file, readers, Table, budgetBytes);
-        Dirty = new DirtyPageTracker(_lock, Table, _frames, PageSizeBytes);
-        Checksums = new PendingChecksumTracker(_lock, Table, _frames, Dirty, PageSizeBytes);
+        DirtyPages = new DirtyPageTracker(_lock, Table, _frames, PageSizeBytes);
+        Checksums = new PendingChecksumTracker(_lock, Table, _frames, DirtyPages, PageSizeBytes);
         _loader = new PageLoader(_lock, file, Table, _frames, Checksums);
     }
 
@@ -29,7 +29,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     public PageFile File { get; }
 
     /// <summary>Pages whose only copy is in memory.</summary>
-    public DirtyPageTracker Dirty { get; }
+    public DirtyPageTracker DirtyPages { get; }
 
     /// <summary>The checksums that are not yet stored in the pointers to their pages.</summary>
     public PendingChecksumTracker Checksums { get; }
@@ -62,8 +62,8 @@ internal sealed unsafe class TreePageCache : IDisposable
         if (entry == null)
             return null;
         long frame = Volatile.Read(ref entry->FrameAddress);
-        if (frame != 0 && entry->Referenced == 0)
-            entry->Referenced = 1;
+        if (frame != 0 && entry->ReferencedBit == 0)
+            entry->ReferencedBit = 1;
         return (byte*)frame;
     }
 
@@ -88,7 +88,7 @@ internal sealed unsafe class TreePageCache : IDisposable
                 return (byte*)entry->FrameAddress;
             }
             // Only a second access earns a second chance. Otherwise pages that are read once, such as large values, would displace the keys.
-            entry->Referenced = 0;
+            entry->ReferencedBit = 0;
             Volatile.Write(ref entry->FrameAddress, (long)frame);
             return frame;
         }
@@ -125,8 +125,8 @@ internal sealed unsafe class TreePageCache : IDisposable
     {
         PageTableEntry* entry = _frames.GetOrAddEntry(page, frame);
         Invariant.Check(entry->FrameAddress == 0);
-        *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, Referenced = 1 };
-        Dirty.Add(page, isWriterChange: true);
+        *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, ReferencedBit = 1 };
+        DirtyPages.Add(page, isWriterChange: true);
         Volatile.Write(ref entry->FrameAddress, frame);
         return (byte*)frame;
     }
@@ -139,8 +139,8 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// <param name="isWriterChange">True if the writer will change the page. False if a checkpoint is sealing it.</param>
     public bool TryMarkDirty(uint page, byte* frame, bool isWriterChange)
     {
-        PageTableEntry* existing = Table.Find(page);
-        if (existing != null && Volatile.Read(ref existing->DirtyState) == PageTableEntry.InMemoryOnly)
+        PageTableEntry* existingEntry = Table.Find(page);
+        if (existingEntry != null && Volatile.Read(ref existingEntry->DirtyState) == PageTableEntry.InMemoryOnly)
             return true;
         lock (_lock)
         {
@@ -149,11 +149,11 @@ internal sealed unsafe class TreePageCache : IDisposable
                 return false;
             if (entry->DirtyState != 0)
             {
-                Dirty.MarkDirtyAgain(page);
+                DirtyPages.MarkDirtyAgain(page);
                 return true;
             }
             entry->DirtyState = PageTableEntry.InMemoryOnly;
-            Dirty.Add(page, isWriterChange);
+            DirtyPages.Add(page, isWriterChange);
             return true;
         }
     }
@@ -177,7 +177,7 @@ internal sealed unsafe class TreePageCache : IDisposable
         if (entry == null)
             return;
         if (entry->DirtyState != 0)
-            Dirty.Remove();
+            DirtyPages.DecrementCount();
         if (entry->FrameAddress != 0)
             _frames.Free(entry->FrameAddress);
         *entry = default;

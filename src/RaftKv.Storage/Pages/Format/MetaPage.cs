@@ -12,13 +12,13 @@ internal sealed class MetaPage
     public const int SlotBytes = 4096;
 
     /// <summary>Bytes written; one sector.</summary>
-    public const int Bytes = 512;
+    public const int SizeBytes = 512;
 
     /// <summary>The number of trees that belong to the layer above.</summary>
     public const int TreeCount = 8;
 
     /// <summary>The index of the tree that holds the fragments of the other trees' values.</summary>
-    public const int FragmentTree = TreeCount;
+    public const int FragmentTreeId = TreeCount;
 
     public const int RootCount = TreeCount + 1;
     public const int MetaFieldCount = 16;
@@ -44,15 +44,15 @@ internal sealed class MetaPage
     private const int TreesOffset = 64;
     private const int MetaFieldsOffset = TreesOffset + TreeCount * 16;
     private const int FragmentTreeOffset = MetaFieldsOffset + MetaFieldCount * 8;
-    private const int ChecksumOffset = Bytes - 4;
+    private const int ChecksumOffset = SizeBytes - 4;
 
     public required int PageSizeBytes { get; init; }
 
     /// <summary>The checkpoint's number, from 1. Of two valid meta pages, the higher number is current.</summary>
-    public required long Sequence { get; init; }
+    public required long CheckpointSequence { get; init; }
 
     /// <summary>The newest transaction that the checkpoint includes.</summary>
-    public required long Transaction { get; init; }
+    public required long TransactionId { get; init; }
 
     /// <summary>Pages at or beyond this number were never used.</summary>
     public required uint PageCount { get; init; }
@@ -66,52 +66,52 @@ internal sealed class MetaPage
     public required long[] MetaFields { get; init; }
 
     /// <summary>The format version that a file with these marks has.</summary>
-    public static int VersionOf(long[] metaFields) => (int)Math.Max(DefaultVersion, metaFields[FormatVersionField]);
+    public static int FormatVersionOf(long[] metaFields) => (int)Math.Max(DefaultVersion, metaFields[FormatVersionField]);
 
     public void Write(Span<byte> destination)
     {
-        destination = destination[..Bytes];
+        destination = destination[..SizeBytes];
         destination.Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(destination, Magic);
-        BinaryPrimitives.WriteUInt32LittleEndian(destination[8..], (uint)VersionOf(MetaFields));
+        BinaryPrimitives.WriteUInt32LittleEndian(destination[8..], (uint)FormatVersionOf(MetaFields));
         BinaryPrimitives.WriteInt32LittleEndian(destination[12..], PageSizeBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[16..], Sequence);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[24..], Transaction);
+        BinaryPrimitives.WriteInt64LittleEndian(destination[16..], CheckpointSequence);
+        BinaryPrimitives.WriteInt64LittleEndian(destination[24..], TransactionId);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[32..], PageCount);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[36..], FreeList.Page);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[40..], FreeList.Checksum);
         for (int i = 0; i < RootCount; i++)
         {
-            Span<byte> tree = destination[RootOffset(i)..];
-            BinaryPrimitives.WriteUInt32LittleEndian(tree, Trees[i].Root.Page);
-            BinaryPrimitives.WriteUInt32LittleEndian(tree[4..], Trees[i].Root.Checksum);
-            BinaryPrimitives.WriteInt64LittleEndian(tree[8..], Trees[i].Count);
+            Span<byte> rootBytes = destination[RootOffset(i)..];
+            BinaryPrimitives.WriteUInt32LittleEndian(rootBytes, Trees[i].Root.Page);
+            BinaryPrimitives.WriteUInt32LittleEndian(rootBytes[4..], Trees[i].Root.Checksum);
+            BinaryPrimitives.WriteInt64LittleEndian(rootBytes[8..], Trees[i].Count);
         }
         for (int i = 0; i < MetaFieldCount; i++)
             BinaryPrimitives.WriteInt64LittleEndian(destination[(MetaFieldsOffset + i * 8)..], MetaFields[i]);
-        BinaryPrimitives.WriteUInt32LittleEndian(destination[ChecksumOffset..], PageChecksum.Of(destination[..ChecksumOffset]));
+        BinaryPrimitives.WriteUInt32LittleEndian(destination[ChecksumOffset..], PageChecksum.Compute(destination[..ChecksumOffset]));
     }
 
     /// <summary>Decodes a meta page. Returns null if the bytes are torn, foreign or never written.</summary>
     /// <exception cref="StorageCorruptException">The meta page is intact, but has an unknown format version.</exception>
-    public static MetaPage? TryRead(ReadOnlySpan<byte> source, string file, long offset)
+    public static MetaPage? TryRead(ReadOnlySpan<byte> source, string fileName, long offset)
     {
-        source = source[..Bytes];
+        source = source[..SizeBytes];
         if (BinaryPrimitives.ReadUInt64LittleEndian(source) != Magic
-            || BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumOffset..]) != PageChecksum.Of(source[..ChecksumOffset]))
+            || BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumOffset..]) != PageChecksum.Compute(source[..ChecksumOffset]))
             return null;
         uint version = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
         if (version is < VersionMin or > VersionMax)
         {
-            throw new StorageCorruptException(file, offset,
+            throw new StorageCorruptException(fileName, offset,
                 $"the file has format version {version}; this library supports versions {VersionMin} to {VersionMax}");
         }
         var trees = new TreeRoot[RootCount];
         for (int i = 0; i < RootCount; i++)
         {
-            ReadOnlySpan<byte> tree = source[RootOffset(i)..];
-            trees[i] = new TreeRoot(new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(tree),
-                BinaryPrimitives.ReadUInt32LittleEndian(tree[4..])), BinaryPrimitives.ReadInt64LittleEndian(tree[8..]));
+            ReadOnlySpan<byte> rootBytes = source[RootOffset(i)..];
+            trees[i] = new TreeRoot(new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(rootBytes),
+                BinaryPrimitives.ReadUInt32LittleEndian(rootBytes[4..])), BinaryPrimitives.ReadInt64LittleEndian(rootBytes[8..]));
         }
         var metaFields = new long[MetaFieldCount];
         for (int i = 0; i < MetaFieldCount; i++)
@@ -119,8 +119,8 @@ internal sealed class MetaPage
         var meta = new MetaPage
         {
             PageSizeBytes = BinaryPrimitives.ReadInt32LittleEndian(source[12..]),
-            Sequence = BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-            Transaction = BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
+            CheckpointSequence = BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
+            TransactionId = BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
             PageCount = BinaryPrimitives.ReadUInt32LittleEndian(source[32..]),
             FreeList = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),
                 BinaryPrimitives.ReadUInt32LittleEndian(source[40..])),
@@ -130,12 +130,12 @@ internal sealed class MetaPage
         return meta.IsValid() ? meta : null;
     }
 
-    private static int RootOffset(int tree) => tree == FragmentTree ? FragmentTreeOffset : TreesOffset + tree * 16;
+    private static int RootOffset(int treeId) => treeId == FragmentTreeId ? FragmentTreeOffset : TreesOffset + treeId * 16;
 
     private bool IsValid()
     {
         bool isValid = PageSizeBytes is >= PageFile.PageSizeMin and <= PageFile.PageSizeMax && int.IsPow2(PageSizeBytes)
-            && Sequence > 0 && Transaction >= 0 && FreeList.Page < PageCount;
+            && CheckpointSequence > 0 && TransactionId >= 0 && FreeList.Page < PageCount;
         foreach (TreeRoot tree in Trees)
             isValid = isValid && tree.Count >= 0 && tree.Root.Page < PageCount;
         return isValid;

@@ -33,7 +33,7 @@ internal readonly unsafe struct NodePage(byte* start)
 
     public byte* Start => start;
 
-    public uint Number { get => *(uint*)start; set => *(uint*)start = value; }
+    public uint PageNumber { get => *(uint*)start; set => *(uint*)start = value; }
 
     public PageKind Kind { get => (PageKind)start[4]; set => start[4] = (byte)value; }
 
@@ -49,7 +49,7 @@ internal readonly unsafe struct NodePage(byte* start)
 
     public int PrefixOffset { get => *(ushort*)(start + 14); set => *(ushort*)(start + 14) = (ushort)value; }
 
-    public long Transaction { get => *(long*)(start + 16); set => *(long*)(start + 16) = value; }
+    public long TransactionId { get => *(long*)(start + 16); set => *(long*)(start + 16) = value; }
 
     public bool IsLeaf => Kind == PageKind.Leaf;
 
@@ -75,7 +75,7 @@ internal readonly unsafe struct NodePage(byte* start)
 
     /// <summary>Updates the reference to a long key's overflow run.</summary>
     public void SetKeyOverflow(int index, OverflowReference overflow)
-        => overflow.Write(new Span<byte>(start + KeyEnd(index) - OverflowReference.Bytes, OverflowReference.Bytes));
+        => overflow.Write(new Span<byte>(start + KeyEnd(index) - OverflowReference.SizeBytes, OverflowReference.SizeBytes));
 
     private int KeyEnd(int index) => CellOffset(index) + CellHeaderBytes + StoredKeyLength(index);
 
@@ -83,7 +83,7 @@ internal readonly unsafe struct NodePage(byte* start)
     private int StoredKeyLength(int index)
     {
         int length = *(ushort*)(Slot(index) + 6);
-        return length < LongKeyFlag ? length : (length & ~LongKeyFlag) + OverflowReference.Bytes;
+        return length < LongKeyFlag ? length : (length & ~LongKeyFlag) + OverflowReference.SizeBytes;
     }
 
     /// <summary>Returns the inline part of the key after the prefix.</summary>
@@ -112,8 +112,9 @@ internal readonly unsafe struct NodePage(byte* start)
 
     public ReadOnlySpan<byte> Value(int index)
     {
-        int cell = CellOffset(index);
-        return new ReadOnlySpan<byte>(start + cell + LeafCellHeaderBytes + StoredKeyLength(index), *(ushort*)(start + cell) & ~OverflowFlag);
+        int cellOffset = CellOffset(index);
+        return new ReadOnlySpan<byte>(
+            start + cellOffset + LeafCellHeaderBytes + StoredKeyLength(index), *(ushort*)(start + cellOffset) & ~OverflowFlag);
     }
 
     /// <summary>Returns the reference to a leaf cell's value. For an inline value, it is a reference to an empty run.</summary>
@@ -123,8 +124,8 @@ internal readonly unsafe struct NodePage(byte* start)
     /// <summary>Updates the reference to a value that is outside its cell.</summary>
     public void SetValueReference(int index, ValueReference value)
     {
-        int end = CellOffset(index) + CellLength(index);
-        value.Write(new Span<byte>(start + end - OverflowReference.Bytes, OverflowReference.Bytes));
+        int cellEnd = CellOffset(index) + CellLength(index);
+        value.Write(new Span<byte>(start + cellEnd - OverflowReference.SizeBytes, OverflowReference.SizeBytes));
     }
 
     public PagePointer Child(int index)
@@ -143,26 +144,26 @@ internal readonly unsafe struct NodePage(byte* start)
     /// <summary>Whether a cell's own key or value uses an overflow run.</summary>
     public bool HasOverflow(int index) => IsLongKey(index) || (IsLeaf && (ValueLengthAndFlag(index) & OverflowFlag) != 0);
 
-    private ref long Summary(int index) => ref *(long*)(start + CellOffset(index) + 8);
+    private ref long SubtreeSummary(int index) => ref *(long*)(start + CellOffset(index) + 8);
 
     /// <summary>Entries in the leaves below a child.</summary>
-    public long SubtreeEntryCount(int index) => Summary(index) & ~NoOverflowFlag;
+    public long SubtreeEntryCount(int index) => SubtreeSummary(index) & ~NoOverflowFlag;
 
     /// <summary>Whether a child's subtree is known to have no overflow runs.</summary>
-    public bool HasNoOverflow(int index) => (Summary(index) & NoOverflowFlag) != 0;
+    public bool HasNoOverflow(int index) => (SubtreeSummary(index) & NoOverflowFlag) != 0;
 
-    public void SetSubtreeEntryCount(int index, long count) => Summary(index) = (Summary(index) & NoOverflowFlag) | count;
+    public void SetSubtreeEntryCount(int index, long count) => SubtreeSummary(index) = (SubtreeSummary(index) & NoOverflowFlag) | count;
 
     /// <summary>Records that a child's subtree has an overflow run.</summary>
-    public void SetHasOverflow(int index) => Summary(index) &= ~NoOverflowFlag;
+    public void SetHasOverflow(int index) => SubtreeSummary(index) &= ~NoOverflowFlag;
 
-    public void SetSummary(int index, long summary) => Summary(index) = summary;
+    public void SetSubtreeSummary(int index, long summary) => SubtreeSummary(index) = summary;
 
     /// <summary>Entries in the leaves below this page, or in it when it is a leaf.</summary>
-    public long EntryCount() => Summarize() & ~NoOverflowFlag;
+    public long EntryCount() => ComputeSubtreeSummary() & ~NoOverflowFlag;
 
     /// <summary>Computes the summary that this page's parent stores: the subtree's entry count, and whether it is free of overflow runs.</summary>
-    public long Summarize()
+    public long ComputeSubtreeSummary()
     {
         if (IsLeaf)
             return SummarizeLeaf();
@@ -197,12 +198,12 @@ internal readonly unsafe struct NodePage(byte* start)
     /// <summary>The first slot whose key is not below <paramref name="key"/>; in a branch never slot 0.</summary>
     /// <param name="key">The key.</param>
     /// <param name="file">The file, which is read if the inline part of a long key does not decide a comparison.</param>
-    /// <param name="found">Whether the slot's key equals the given key.</param>
-    public int LowerBound(ReadOnlySpan<byte> key, PageFile file, out bool found)
+    /// <param name="isExactMatch">Whether the slot's key equals the given key.</param>
+    public int LowerBound(ReadOnlySpan<byte> key, PageFile file, out bool isExactMatch)
     {
         int low = IsLeaf ? 0 : 1;
         int high = Count;
-        found = false;
+        isExactMatch = false;
         int prefixLength = PrefixLength;
         if (prefixLength > 0)
         {
@@ -216,8 +217,8 @@ internal readonly unsafe struct NodePage(byte* start)
         while (low < high)
         {
             int middle = (low + high) >>> 1;
-            uint other = slots[middle * 2];
-            int comparison = other == sortPrefix ? CompareSuffix(middle, key, file) : (other < sortPrefix ? -1 : 1);
+            uint slotSortPrefix = slots[middle * 2];
+            int comparison = slotSortPrefix == sortPrefix ? CompareSuffix(middle, key, file) : (slotSortPrefix < sortPrefix ? -1 : 1);
             if (comparison < 0)
             {
                 low = middle + 1;
@@ -226,7 +227,7 @@ internal readonly unsafe struct NodePage(byte* start)
             high = middle;
             if (comparison == 0)
             {
-                found = true;
+                isExactMatch = true;
                 return middle;
             }
         }
@@ -236,14 +237,14 @@ internal readonly unsafe struct NodePage(byte* start)
     /// <summary>The child whose range holds <paramref name="key"/>.</summary>
     public int FindChild(ReadOnlySpan<byte> key, PageFile file)
     {
-        int index = LowerBound(key, file, out bool found);
-        return found ? index : index - 1;
+        int index = LowerBound(key, file, out bool isExactMatch);
+        return isExactMatch ? index : index - 1;
     }
 
     private int CompareToPrefix(ReadOnlySpan<byte> key, int prefixLength)
     {
-        int shared = Math.Min(key.Length, prefixLength);
-        int comparison = key[..shared].SequenceCompareTo(new ReadOnlySpan<byte>(start + PrefixOffset, shared));
+        int comparedLength = Math.Min(key.Length, prefixLength);
+        int comparison = key[..comparedLength].SequenceCompareTo(new ReadOnlySpan<byte>(start + PrefixOffset, comparedLength));
         return comparison != 0 ? comparison : (key.Length < prefixLength ? -1 : 0);
     }
 
@@ -254,13 +255,13 @@ internal readonly unsafe struct NodePage(byte* start)
     private int CompareLongKey(int index, ReadOnlySpan<byte> key, PageFile file)
     {
         ReadOnlySpan<byte> suffix = Suffix(index);
-        int shared = Math.Min(suffix.Length, key.Length);
-        int comparison = suffix[..shared].SequenceCompareTo(key[..shared]);
+        int comparedLength = Math.Min(suffix.Length, key.Length);
+        int comparison = suffix[..comparedLength].SequenceCompareTo(key[..comparedLength]);
         if (comparison != 0 || key.Length <= suffix.Length)
             return comparison != 0 ? comparison : 1;
         var overflow = new byte[GetKeyOverflow(index).Length];
         file.ReadOverflow(GetKeyOverflow(index), overflow);
-        return overflow.AsSpan().SequenceCompareTo(key[shared..]);
+        return overflow.AsSpan().SequenceCompareTo(key[comparedLength..]);
     }
 
     /// <summary>The first four bytes as a number that sorts like them.</summary>
@@ -299,20 +300,20 @@ internal readonly unsafe struct NodePage(byte* start)
     }
 
     /// <summary>Makes an empty page.</summary>
-    public void Clear(uint number, PageKind kind, int level, long transaction, int pageSizeBytes)
+    public void Clear(uint pageNumber, PageKind kind, int level, long transactionId, int pageSizeBytes)
     {
-        Initialize(number, kind, level, transaction, pageSizeBytes);
+        Initialize(pageNumber, kind, level, transactionId, pageSizeBytes);
         ClearGap();
     }
 
     /// <summary>Initializes an empty page without clearing its free space; see <see cref="ClearGap"/>.</summary>
-    public void Initialize(uint number, PageKind kind, int level, long transaction, int pageSizeBytes)
+    public void Initialize(uint pageNumber, PageKind kind, int level, long transactionId, int pageSizeBytes)
     {
         new Span<byte>(start, HeaderBytes).Clear();
-        Number = number;
+        PageNumber = pageNumber;
         Kind = kind;
         Level = level;
-        Transaction = transaction;
+        TransactionId = transactionId;
         CellsStart = pageSizeBytes;
         PrefixOffset = 0;
     }
@@ -321,25 +322,25 @@ internal readonly unsafe struct NodePage(byte* start)
     public void ClearGap() => new Span<byte>(start + HeaderBytes + Count * SlotBytes, GapBytes).Clear();
 
     /// <summary>Inserts a slot and allocates its cell. The caller must check <see cref="GapBytes"/> first, and fill the cell afterwards.</summary>
-    public byte* Insert(int index, ReadOnlySpan<byte> suffix, bool isLong, int cellLength)
+    public byte* Insert(int index, ReadOnlySpan<byte> suffix, bool isLongKey, int cellLength)
     {
-        int cell = CellsStart - cellLength;
+        int cellOffset = CellsStart - cellLength;
         Invariant.Check(GapBytes >= cellLength + SlotBytes);
         byte* slot = Slot(index);
         Buffer.MemoryCopy(slot, slot + SlotBytes, (long)(Count - index) * SlotBytes, (long)(Count - index) * SlotBytes);
-        CellsStart = cell;
+        CellsStart = cellOffset;
         Count++;
-        SetSlot(index, suffix, isLong, cell);
-        return start + cell;
+        SetSlot(index, suffix, isLongKey, cellOffset);
+        return start + cellOffset;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void SetSlot(int index, ReadOnlySpan<byte> suffix, bool isLong, int cell)
+    public void SetSlot(int index, ReadOnlySpan<byte> suffix, bool isLongKey, int cellOffset)
     {
         byte* slot = Slot(index);
         *(uint*)slot = SortPrefix(suffix);
-        *(ushort*)(slot + 4) = (ushort)cell;
-        *(ushort*)(slot + 6) = (ushort)(suffix.Length | (isLong ? LongKeyFlag : 0));
+        *(ushort*)(slot + 4) = (ushort)cellOffset;
+        *(ushort*)(slot + 6) = (ushort)(suffix.Length | (isLongKey ? LongKeyFlag : 0));
     }
 
     /// <summary>Removes a slot. Its cell's space is unusable until the page is rebuilt.</summary>
@@ -358,25 +359,25 @@ internal readonly unsafe struct NodePage(byte* start)
     }
 
     /// <summary>Checks that every offset lies inside the page. Returns a description of the defect, or null.</summary>
-    public string? Validate(uint number, int pageSizeBytes)
+    public string? Validate(uint pageNumber, int pageSizeBytes)
     {
-        if (Number != number)
-            return $"page {number} has the page number {Number} in its header";
+        if (PageNumber != pageNumber)
+            return $"page {pageNumber} has the page number {PageNumber} in its header";
         if (Kind is not (PageKind.Leaf or PageKind.Branch) || IsLeaf != (Level == 0))
-            return $"page {number} is not a tree node";
+            return $"page {pageNumber} is not a tree node";
         int slotsEnd = HeaderBytes + Count * SlotBytes;
         if (Count == 0 || slotsEnd > CellsStart || CellsStart > pageSizeBytes || PrefixOffset + PrefixLength > pageSizeBytes)
-            return $"page {number} has an inconsistent header";
+            return $"page {pageNumber} has an inconsistent header";
         for (int i = 0; i < Count; i++)
         {
-            int cell = CellOffset(i);
-            if (cell < slotsEnd || cell + CellHeaderBytes > pageSizeBytes || cell + CellLength(i) > pageSizeBytes)
-                return $"page {number} has an out-of-bounds cell at slot {i}";
+            int cellOffset = CellOffset(i);
+            if (cellOffset < slotsEnd || cellOffset + CellHeaderBytes > pageSizeBytes || cellOffset + CellLength(i) > pageSizeBytes)
+                return $"page {pageNumber} has an out-of-bounds cell at slot {i}";
             if (IsLongKey(i) && (SuffixLength(i) < LongKeySuffixBytesMin || GetKeyOverflow(i).Length is < 1 or > OverflowReference.KeyBytesMax))
-                return $"page {number} has a long key at slot {i} with an invalid length";
+                return $"page {pageNumber} has a long key at slot {i} with an invalid length";
             if (IsLeaf && (ValueLengthAndFlag(i) & OverflowFlag) != 0
-                && (Value(i).Length < OverflowReference.Bytes || !GetValueReference(i).IsValid(pageSizeBytes)))
-                return $"page {number} has an invalid reference to a value at slot {i}";
+                && (Value(i).Length < OverflowReference.SizeBytes || !GetValueReference(i).IsValid(pageSizeBytes)))
+                return $"page {pageNumber} has an invalid reference to a value at slot {i}";
         }
         return null;
     }

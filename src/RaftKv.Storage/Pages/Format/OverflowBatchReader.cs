@@ -11,39 +11,40 @@ internal sealed class OverflowBatchReader(PageFile file)
     private const int BatchedValueBytesMax = 16 << 10;
     private const int ReadBytesMax = 64 << 10;
 
-    private readonly List<(OverflowReference Run, Memory<byte> Destination)> _queued = [];
+    private readonly List<(OverflowReference Run, Memory<byte> Destination)> _queuedReads = [];
 
     /// <summary>Queues a run. It is read and verified no later than <see cref="Finish"/>.</summary>
     public void Add(OverflowReference overflow, Memory<byte> destination)
     {
-        if (_queued is [.., var (last, _)]
-            && (overflow.Page != last.Page + last.PageCount(file.PageSizeBytes) || Math.Max(overflow.Length, last.Length) > BatchedValueBytesMax
+        if (_queuedReads is [.., var (lastOverflow, _)]
+            && (overflow.Page != lastOverflow.Page + lastOverflow.PageCount(file.PageSizeBytes)
+                || Math.Max(overflow.Length, lastOverflow.Length) > BatchedValueBytesMax
                 || BufferOffsetOf(overflow) + overflow.Length > ReadBytesMax))
         {
             Finish();
         }
-        _queued.Add((overflow, destination));
+        _queuedReads.Add((overflow, destination));
     }
 
     /// <summary>Reads the queued runs.</summary>
     /// <exception cref="StorageCorruptException">As with <see cref="PageFile.Read"/>.</exception>
     public void Finish()
     {
-        if (_queued is [var (overflow, destination)])
+        if (_queuedReads is [var (overflow, destination)])
             file.ReadOverflow(overflow, destination.Span);
-        else if (_queued.Count > 0)
+        else if (_queuedReads.Count > 0)
             ReadCombined();
-        _queued.Clear();
+        _queuedReads.Clear();
     }
 
     private void ReadCombined()
     {
-        OverflowReference last = _queued[^1].Run;
+        OverflowReference lastOverflow = _queuedReads[^1].Run;
         byte[] bytes = ArrayPool<byte>.Shared.Rent(ReadBytesMax);
         try
         {
-            file.ReadUnchecked(file.OffsetOf(_queued[0].Run.Page), bytes.AsSpan(0, BufferOffsetOf(last) + (int)last.Length));
-            foreach ((OverflowReference overflow, Memory<byte> destination) in _queued)
+            file.ReadUnchecked(file.OffsetOf(_queuedReads[0].Run.Page), bytes.AsSpan(0, BufferOffsetOf(lastOverflow) + (int)lastOverflow.Length));
+            foreach ((OverflowReference overflow, Memory<byte> destination) in _queuedReads)
             {
                 ReadOnlySpan<byte> value = bytes.AsSpan(BufferOffsetOf(overflow), (int)overflow.Length);
                 file.VerifyChecksum(overflow.Page, overflow.Checksum, value);
@@ -56,5 +57,5 @@ internal sealed class OverflowBatchReader(PageFile file)
         }
     }
 
-    private int BufferOffsetOf(OverflowReference overflow) => (int)file.OffsetOf(overflow.Page - _queued[0].Run.Page);
+    private int BufferOffsetOf(OverflowReference overflow) => (int)file.OffsetOf(overflow.Page - _queuedReads[0].Run.Page);
 }

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Pages;
 internal readonly record struct OverflowReference(uint Page, uint Checksum, long Length)
 {
     /// <summary>The size of a reference, which is stored at the end of the cell's value.</summary>
-    public const int Bytes = 16;
+    public const int SizeBytes = 16;
 
     /// <summary>No key is longer than this.</summary>
     public const int KeyBytesMax = 1 << 16;
@@ -26,7 +26,7 @@ internal readonly record struct OverflowReference(uint Page, uint Checksum, long
     /// <summary>Decodes the reference at the end of a cell's value.</summary>
     public static OverflowReference ReadFromEnd(ReadOnlySpan<byte> value)
     {
-        ReadOnlySpan<byte> source = value[^Bytes..];
+        ReadOnlySpan<byte> source = value[^SizeBytes..];
         return new OverflowReference(BinaryPrimitives.ReadUInt32LittleEndian(source), BinaryPrimitives.ReadUInt32LittleEndian(source[4..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
     }

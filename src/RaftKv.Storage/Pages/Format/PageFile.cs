@@ -18,11 +18,11 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     // Prevents truncation during a read. It is separate from the write lock, because a read may wait for the disk.
     private readonly Lock _truncateLock = new();
-    private byte[] _padded = [];
-    private StorageCorruptException? _damage;
+    private byte[] _paddingBuffer = [];
+    private StorageCorruptException? _corruptionError;
 
     /// <summary>The first damage that any reader of the file has found.</summary>
-    public StorageCorruptException? Damage => Volatile.Read(ref _damage);
+    public StorageCorruptException? CorruptionError => Volatile.Read(ref _corruptionError);
 
     public int PageSizeBytes => pageSizeBytes;
 
@@ -54,19 +54,19 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         }
         catch (StorageCorruptException truncated)
         {
-            RecordDamage(truncated);
+            RecordCorruption(truncated);
             throw;
         }
     }
 
     /// <summary>Whether bytes match a checksum.</summary>
-    public static bool Matches(uint checksum, ReadOnlySpan<byte> bytes) => PageChecksum.Of(bytes) == checksum;
+    public static bool ChecksumMatches(uint checksum, ReadOnlySpan<byte> bytes) => PageChecksum.Compute(bytes) == checksum;
 
     /// <summary>Verifies the bytes that were read from a page.</summary>
     /// <inheritdoc cref="Read" path="/exception"/>
     public void VerifyChecksum(uint page, uint checksum, ReadOnlySpan<byte> bytes)
     {
-        if (!Matches(checksum, bytes))
+        if (!ChecksumMatches(checksum, bytes))
             throw ReportChecksumMismatch(page);
     }
 
@@ -82,10 +82,10 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     {
         lock (_truncateLock)
         {
-            int available = (int)Math.Clamp(file.Length - offset, 0, destination.Length);
-            if (available > 0)
-                file.ReadExactly(offset, destination[..available]);
-            destination[available..].Clear();
+            int availableBytes = (int)Math.Clamp(file.Length - offset, 0, destination.Length);
+            if (availableBytes > 0)
+                file.ReadExactly(offset, destination[..availableBytes]);
+            destination[availableBytes..].Clear();
         }
     }
 
@@ -110,10 +110,10 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
             if (directBytes == value.Length)
                 return;
             int length = fullPageBytes - directBytes + pageSizeBytes;
-            Span<byte> padded = ScratchBuffer.Reserve(ref _padded, length).AsSpan(0, length);
-            value[directBytes..].CopyTo(padded);
-            padded[(value.Length - directBytes)..].Clear();
-            file.Write(OffsetOf(page) + directBytes, padded);
+            Span<byte> paddedBytes = ScratchBuffer.Reserve(ref _paddingBuffer, length).AsSpan(0, length);
+            value[directBytes..].CopyTo(paddedBytes);
+            paddedBytes[(value.Length - directBytes)..].Clear();
+            file.Write(OffsetOf(page) + directBytes, paddedBytes);
         }
     }
 
@@ -145,13 +145,14 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     }
 
     /// <summary>Starts writeback of a range of pages; see <see cref="IStorageFile.BeginWriteBack"/>.</summary>
-    public void BeginWriteBack(uint first, uint last) => file.BeginWriteBack(OffsetOf(first), OffsetOf(last + 1) - OffsetOf(first));
+    public void BeginWriteBack(uint firstPage, uint lastPage) =>
+        file.BeginWriteBack(OffsetOf(firstPage), OffsetOf(lastPage + 1) - OffsetOf(firstPage));
 
     public void Flush() => file.Flush();
 
-    /// <summary>Records damage as <see cref="Damage"/>, and returns the exception for it.</summary>
+    /// <summary>Records damage as <see cref="CorruptionError"/>, and returns the exception for it.</summary>
     public StorageCorruptException ReportCorruption(uint page, string reason) =>
-        RecordDamage(new StorageCorruptException(file.Name, OffsetOf(page), reason));
+        RecordCorruption(new StorageCorruptException(file.Name, OffsetOf(page), reason));
 
     /// <inheritdoc cref="ReportCorruption"/>
     public StorageCorruptException ReportChecksumMismatch(uint page) =>
@@ -159,9 +160,9 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public void Dispose() => file.Dispose();
 
-    private StorageCorruptException RecordDamage(StorageCorruptException damage)
+    private StorageCorruptException RecordCorruption(StorageCorruptException error)
     {
-        Interlocked.CompareExchange(ref _damage, damage, null);
-        return damage;
+        Interlocked.CompareExchange(ref _corruptionError, error, null);
+        return error;
     }
 }

@@ -56,7 +56,7 @@ internal readonly record struct ValueReference(long Location, int StoredLength, 
     /// <summary>Decodes the reference at the end of a cell's value.</summary>
     public static ValueReference ReadFromEnd(ReadOnlySpan<byte> value)
     {
-        ReadOnlySpan<byte> source = value[^OverflowReference.Bytes..];
+        ReadOnlySpan<byte> source = value[^OverflowReference.SizeBytes..];
         return new ValueReference(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt32LittleEndian(source[8..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[12..]));
     }

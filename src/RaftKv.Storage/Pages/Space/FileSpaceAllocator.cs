@@ -38,30 +38,30 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
 
     private long HeadroomPages => Math.Min(HeadroomBytesMax / file.PageSizeBytes, ReservePagesMin + freeList.PageCount / 2);
 
-    private long AvailablePages => AvailableIn(file.AllocatedPages);
+    private long AvailablePages => AvailablePagesIn(file.AllocatedPages);
 
     private long GrowthPages => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthBytesMax / file.PageSizeBytes);
 
     /// <summary>The page count that the file should grow to, once half of the preallocated space is used. Otherwise 0.</summary>
-    public uint GrowthTarget => _reservePagesMax > 0 && AvailablePages < ReservePages + GrowthPages / 2
+    public uint GrowthTargetPageCount => _reservePagesMax > 0 && AvailablePages < ReservePages + GrowthPages / 2
         ? (uint)(file.AllocatedPages + ReservePages + GrowthPages - AvailablePages)
         : 0;
 
     /// <summary>Ensures that there is space to allocate and write a number of pages.</summary>
-    /// <param name="pages">The number of pages.</param>
+    /// <param name="pageCount">The number of pages.</param>
     /// <param name="fromReserve">Whether the reserve may be used.</param>
     /// <exception cref="StorageFullException">There is no room for them.</exception>
-    public void EnsureSpace(uint pages, bool fromReserve)
+    public void EnsureSpace(uint pageCount, bool fromReserve)
     {
-        long missingPages = _reservePagesMax == 0 ? 0 : pages + ReservePages - AvailablePages;
+        long missingPages = _reservePagesMax == 0 ? 0 : pageCount + ReservePages - AvailablePages;
         if (missingPages <= 0)
             return;
         if (TryGrow(file.AllocatedPages + missingPages + GrowthPages) || TryGrow(file.AllocatedPages + missingPages))
             return;
-        if (!fromReserve || pages > AvailablePages)
+        if (!fromReserve || pageCount > AvailablePages)
         {
             throw new StorageFullException(
-                $"{file.Name}: the device has no room for {pages} more pages, in addition to the space reserved for deletions.");
+                $"{file.Name}: the device has no room for {pageCount} more pages, in addition to the space reserved for deletions.");
         }
     }
 
@@ -70,7 +70,7 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
     public bool KeepHeadroom()
     {
         _keepsHeadroom = true;
-        long missingPages = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - AvailableIn(_pageCountAtLastCheck = file.AllocatedPages);
+        long missingPages = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - AvailablePagesIn(_pageCountAtLastCheck = file.AllocatedPages);
         if (missingPages <= 0)
             return true;
         bool hasGrown = TryGrow(file.AllocatedPages + missingPages + GrowthPages) || TryGrow(file.AllocatedPages + missingPages);
@@ -80,24 +80,24 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
 
     /// <summary>Estimates the fraction of the headroom that would remain after a write. Any thread may call it.</summary>
     public double HeadroomLeftAfter(long bytes) =>
-        _reservePagesMax == 0 ? 1 : (AvailableIn(_pageCountAtLastCheck) - ReservePages - (bytes / file.PageSizeBytes)) / (double)HeadroomPages;
+        _reservePagesMax == 0 ? 1 : (AvailablePagesIn(_pageCountAtLastCheck) - ReservePages - (bytes / file.PageSizeBytes)) / (double)HeadroomPages;
 
     /// <summary>Allocates consecutive pages, and ensures that the file has space for them.</summary>
     /// <exception cref="StorageFullException">There is no room for them; none was taken.</exception>
     public uint AllocateContiguous(uint length, bool fromReserve)
     {
         EnsureSpace(length, fromReserve);
-        uint first = freeList.TakeContiguous(length);
-        if (_reservePagesMax == 0 || first + length <= file.AllocatedPages || TryGrow(first + length))
-            return first;
-        for (uint page = first; page < first + length; page++)
+        uint firstPage = freeList.TakeContiguous(length);
+        if (_reservePagesMax == 0 || firstPage + length <= file.AllocatedPages || TryGrow(firstPage + length))
+            return firstPage;
+        for (uint page = firstPage; page < firstPage + length; page++)
             freeList.Return(page);
         // Every free page must have space in the file.
         freeList.TrimTail();
         throw new StorageFullException($"{file.Name}: the device has no room for {length} consecutive pages.");
     }
 
-    private long AvailableIn(long allocatedPages) => freeList.FreeCount + allocatedPages - freeList.PageCount;
+    private long AvailablePagesIn(long allocatedPages) => freeList.FreeCount + allocatedPages - freeList.PageCount;
 
     private bool TryGrow(long pageCount)
     {

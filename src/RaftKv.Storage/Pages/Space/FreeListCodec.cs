@@ -13,17 +13,17 @@ internal static class FreeListCodec
     private const byte Kind = (byte)PageKind.FreeList;
 
     /// <summary>Encodes the run lengths as varints, starting at page 0 with a run of used pages.</summary>
-    public static byte[] Encode(PageBitmap free)
+    public static byte[] Encode(PageBitmap freePages)
     {
         var bytes = new List<byte>();
         uint page = 0;
-        if (free[page])
+        if (freePages[page])
             AppendNumber(bytes, 0);
-        while (page < free.PageCount)
+        while (page < freePages.PageCount)
         {
-            uint end = free.NextDifferentBit(page);
-            AppendNumber(bytes, end - page);
-            page = end;
+            uint endPage = freePages.NextDifferentBit(page);
+            AppendNumber(bytes, endPage - page);
+            page = endPage;
         }
         return bytes.ToArray();
     }
@@ -31,21 +31,21 @@ internal static class FreeListCodec
     /// <summary>Decodes <see cref="Encode"/>; null when the bytes do not describe exactly <paramref name="pageCount"/> pages.</summary>
     public static PageBitmap? TryDecode(ReadOnlySpan<byte> bytes, uint pageCount)
     {
-        var free = new PageBitmap(pageCount);
+        var freePages = new PageBitmap(pageCount);
         uint page = 0;
         bool isFree = false;
         while (!bytes.IsEmpty)
         {
             if (!TryTakeNumber(ref bytes, out uint length) || length > pageCount - page)
                 return null;
-            for (uint end = page + length; page < end; page++)
+            for (uint endPage = page + length; page < endPage; page++)
             {
                 if (isFree)
-                    free.Set(page);
+                    freePages.Set(page);
             }
             isFree = !isFree;
         }
-        return page == pageCount ? free : null;
+        return page == pageCount ? freePages : null;
     }
 
     /// <summary>Reads a checkpoint's free pages. A new file has no free list and no free pages.</summary>
@@ -54,8 +54,9 @@ internal static class FreeListCodec
     {
         if (meta.FreeList.IsNone)
             return new PageBitmap(meta.PageCount);
-        byte[] list = ReadChain(file, meta.FreeList, meta.PageCount, pages);
-        return TryDecode(list, meta.PageCount) ?? throw file.ReportCorruption(meta.FreeList.Page, "the free list is inconsistent with the file");
+        byte[] encodedList = ReadChain(file, meta.FreeList, meta.PageCount, pages);
+        return TryDecode(encodedList, meta.PageCount)
+            ?? throw file.ReportCorruption(meta.FreeList.Page, "the free list is inconsistent with the file");
     }
 
     /// <summary>Writes the chain into <paramref name="pages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
@@ -67,17 +68,17 @@ internal static class FreeListCodec
         var page = new byte[file.PageSizeBytes];
         for (int i = pages.Length - 1; i >= 0; i--)
         {
-            ReadOnlySpan<byte> part = payload[Math.Min(payload.Length, i * capacity)..];
-            part = part[..Math.Min(part.Length, capacity)];
+            ReadOnlySpan<byte> pagePayload = payload[Math.Min(payload.Length, i * capacity)..];
+            pagePayload = pagePayload[..Math.Min(pagePayload.Length, capacity)];
             page.AsSpan().Clear();
             BinaryPrimitives.WriteUInt32LittleEndian(page, pages[i]);
             page[4] = Kind;
             BinaryPrimitives.WriteUInt32LittleEndian(page.AsSpan(8), next.Page);
             BinaryPrimitives.WriteUInt32LittleEndian(page.AsSpan(12), next.Checksum);
-            BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(16), part.Length);
-            part.CopyTo(page.AsSpan(HeaderBytes));
+            BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(16), pagePayload.Length);
+            pagePayload.CopyTo(page.AsSpan(HeaderBytes));
             file.Write(pages[i], page);
-            next = new PagePointer(pages[i], PageChecksum.Of(page));
+            next = new PagePointer(pages[i], PageChecksum.Compute(page));
         }
         return next;
     }

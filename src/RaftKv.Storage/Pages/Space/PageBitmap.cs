@@ -73,48 +73,48 @@ internal sealed class PageBitmap
     /// <summary>Returns the first later page whose bit differs from a page's bit, or the page count if there is none.</summary>
     public uint NextDifferentBit(uint page)
     {
-        ulong fill = this[page] ? ulong.MaxValue : 0;
-        uint words = (PageCount + 63) / 64;
-        uint word = page >> 6;
-        ulong differing = (_words[word] ^ fill) & (ulong.MaxValue << (int)(page & 63));
-        while (differing == 0 && ++word < words)
-            differing = _words[word] ^ fill;
-        return differing == 0 ? PageCount : Math.Min(PageCount, word * 64 + (uint)BitOperations.TrailingZeroCount(differing));
+        ulong sameBitsMask = this[page] ? ulong.MaxValue : 0;
+        uint wordCount = (PageCount + 63) / 64;
+        uint wordIndex = page >> 6;
+        ulong differingBits = (_words[wordIndex] ^ sameBitsMask) & (ulong.MaxValue << (int)(page & 63));
+        while (differingBits == 0 && ++wordIndex < wordCount)
+            differingBits = _words[wordIndex] ^ sameBitsMask;
+        return differingBits == 0 ? PageCount : Math.Min(PageCount, wordIndex * 64 + (uint)BitOperations.TrailingZeroCount(differingBits));
     }
 
     /// <summary>Takes the lowest set page; 0 when none is.</summary>
-    public uint TakeOne()
+    public uint TakeLowestPage()
     {
         if (Count == 0)
             return 0;
-        uint words = (PageCount + 63) / 64;
-        for (uint word = _searchStart >> 6; word < words; word++)
+        uint wordCount = (PageCount + 63) / 64;
+        for (uint wordIndex = _searchStart >> 6; wordIndex < wordCount; wordIndex++)
         {
-            if (_words[word] == 0)
+            if (_words[wordIndex] == 0)
                 continue;
-            _searchStart = word * 64 + (uint)BitOperations.TrailingZeroCount(_words[word]);
+            _searchStart = wordIndex * 64 + (uint)BitOperations.TrailingZeroCount(_words[wordIndex]);
             Clear(_searchStart);
             return _searchStart;
         }
         throw new InvariantViolationException("The page bitmap is inconsistent: its count differs from the number of bits that are set.");
     }
 
-    /// <summary>Clears the first run of set bits that ends below page <paramref name="before"/>. Returns its first page, or 0 for none.</summary>
-    public uint TakeContiguous(uint length, uint before)
+    /// <summary>Clears the first run of set bits that ends below page <paramref name="beforePage"/>. Returns its first page, or 0 for none.</summary>
+    public uint TakeContiguous(uint length, uint beforePage)
     {
         if (Count < length)
             return 0;
-        uint end = Math.Min(before, PageCount);
-        uint start = FindContiguous(length, end);
-        if ((long)start + length > end)
+        uint endPage = Math.Min(beforePage, PageCount);
+        uint startPage = FindContiguous(length, endPage);
+        if ((long)startPage + length > endPage)
             return 0;
-        for (uint page = start; page < start + length; page++)
+        for (uint page = startPage; page < startPage + length; page++)
             Clear(page);
-        return start;
+        return startPage;
     }
 
     // Finds a run of free pages, starting where the last search for this length ended. Otherwise each large value would scan all gaps in the file.
-    private uint FindContiguous(uint length, uint end)
+    private uint FindContiguous(uint length, uint endPage)
     {
         _searchStartByLength ??= new uint[SearchHintLengthMax + 1];
         for (uint runLength = 1; _lowestSetSinceSearch != uint.MaxValue && runLength <= SearchHintLengthMax; runLength++)
@@ -124,12 +124,12 @@ internal sealed class PageBitmap
         }
         _lowestSetSinceSearch = uint.MaxValue;
         uint page = _searchStartByLength[Math.Min(length, SearchHintLengthMax)];
-        while (page < end)
+        while (page < endPage)
         {
-            uint next = NextDifferentBit(page);
-            if (this[page] && next - page >= length)
+            uint rangeEnd = NextDifferentBit(page);
+            if (this[page] && rangeEnd - page >= length)
                 break;
-            page = next;
+            page = rangeEnd;
         }
         if (length <= SearchHintLengthMax)
             _searchStartByLength[length] = page;

@@ -17,18 +17,18 @@ internal sealed class PageFreeList
     /// <summary>The age in transactions at which a reader counts as long-running.</summary>
     public const int LongReaderAgeTransactions = 64;
 
-    private readonly PageBitmap _free;
+    private readonly PageBitmap _freePages;
     private readonly Queue<FreedPages> _awaitingReaders = new();
     private readonly Queue<FreedPages> _awaitingCheckpoint = new();
-    private readonly Queue<(FreedPages Pages, long Created)> _shortLived = new();
-    private readonly Queue<(FreedPages Pages, long Created)> _shortLivedInCheckpoint = new();
-    private readonly List<uint> _beingWritten = [];      // unreachable pages with a write in flight
+    private readonly Queue<(FreedPages Pages, long Created)> _shortLivedPages = new();
+    private readonly Queue<(FreedPages Pages, long Created)> _shortLivedPagesInCheckpoint = new();
+    private readonly List<uint> _pagesBeingWritten = [];      // unreachable pages with a write in flight
 
-    public PageFreeList(uint firstPage, PageBitmap free)
+    public PageFreeList(uint firstPage, PageBitmap freePages)
     {
         FirstPage = firstPage;
-        _free = free;
-        PageCount = free.PageCount;
+        _freePages = freePages;
+        PageCount = freePages.PageCount;
     }
 
     public uint FirstPage { get; }
@@ -37,106 +37,107 @@ internal sealed class PageFreeList
     public uint PageCount { get; private set; }
 
     /// <summary>Pages that can be handed out now without growing the file.</summary>
-    public uint FreeCount => _free.Count;
+    public uint FreeCount => _freePages.Count;
 
     /// <summary>Pages freed but still reachable by a reader or a checkpoint.</summary>
     public long PendingFreeCount { get; private set; }
 
     /// <summary>Whether the page can be handed out.</summary>
-    public bool IsFree(uint page) => _free[page];
+    public bool IsFree(uint page) => _freePages[page];
 
-    public uint Take()
+    public uint TakePage()
     {
-        uint page = _free.TakeOne();
+        uint page = _freePages.TakeLowestPage();
         return page != 0 ? page : Extend(1);
     }
 
     /// <summary>Allocates consecutive pages.</summary>
     public uint TakeContiguous(uint length)
     {
-        uint page = length == 1 ? _free.TakeOne() : _free.TakeContiguous(length, PageCount);
+        uint page = length == 1 ? _freePages.TakeLowestPage() : _freePages.TakeContiguous(length, PageCount);
         return page != 0 ? page : Extend(length);
     }
 
     /// <summary>Allocates consecutive free pages that end before a page, or returns 0 if there are none. It never grows the file.</summary>
-    public uint TakeContiguousBefore(uint length, uint before) => _free.TakeContiguous(length, before);
+    public uint TakeContiguousBefore(uint length, uint beforePage) => _freePages.TakeContiguous(length, beforePage);
 
     /// <summary>Removes the free pages at the end from the page count.</summary>
     public void TrimTail()
     {
         uint count = PageCount;
-        while (count > FirstPage && _free[count - 1])
+        while (count > FirstPage && _freePages[count - 1])
             count--;
-        _free.Truncate(count);
+        _freePages.Truncate(count);
         PageCount = count;
     }
 
     /// <summary>Gives back pages that were never published.</summary>
-    public void Return(uint page) => _free.Set(page);
+    public void Return(uint page) => _freePages.Set(page);
 
-    /// <summary>Queues the pages that <paramref name="transaction"/> freed. Called when it commits.</summary>
-    public void AddFreed(long transaction, List<uint> pages, bool inCheckpoint)
+    /// <summary>Queues the pages that <paramref name="transactionId"/> freed. Called when it commits.</summary>
+    public void AddFreedPages(long transactionId, List<uint> pages, bool inCheckpoint)
     {
         if (pages.Count == 0)
             return;
         PendingFreeCount += pages.Count;
-        _awaitingReaders.Enqueue(new FreedPages(transaction, pages.ToArray(), inCheckpoint));
+        _awaitingReaders.Enqueue(new FreedPages(transactionId, pages.ToArray(), inCheckpoint));
     }
 
     /// <summary>Queues freed pages that are younger than all long-running readers.</summary>
-    /// <param name="transaction">The committed transaction that freed the pages.</param>
+    /// <param name="transactionId">The committed transaction that freed the pages.</param>
     /// <param name="pages">The pages.</param>
-    /// <param name="creatingTransaction">The transaction that made the oldest of them.</param>
+    /// <param name="creatingTransactionId">The transaction that made the oldest of them.</param>
     /// <param name="inCheckpoint">Whether a checkpoint may contain the pages.</param>
-    public void AddShortLivedPages(long transaction, List<uint> pages, long creatingTransaction, bool inCheckpoint)
+    public void AddShortLivedPages(long transactionId, List<uint> pages, long creatingTransactionId, bool inCheckpoint)
     {
         if (pages.Count == 0)
             return;
         PendingFreeCount += pages.Count;
-        (inCheckpoint ? _shortLivedInCheckpoint : _shortLived).Enqueue(
-            (new FreedPages(transaction, pages.ToArray(), inCheckpoint), creatingTransaction));
+        (inCheckpoint ? _shortLivedPagesInCheckpoint : _shortLivedPages).Enqueue(
+            (new FreedPages(transactionId, pages.ToArray(), inCheckpoint), creatingTransactionId));
     }
 
     /// <summary>Frees the short-lived pages that neither a reader nor a checkpoint can reach.</summary>
     /// <param name="current">The newest transaction.</param>
-    /// <param name="durableTransaction">Transaction of the last durable checkpoint.</param>
+    /// <param name="durableTransactionId">Transaction of the last durable checkpoint.</param>
     /// <param name="readers">The running readers.</param>
     /// <param name="isBeingWritten">Whether a page has a write in flight. Such a page is freed after the write.</param>
-    /// <param name="released">Receives the pages that are free now.</param>
+    /// <param name="releasedPages">Receives the pages that are free now.</param>
     public void ReclaimShortLivedPages(
-        long current, long durableTransaction, ReaderRegistry readers, Func<uint, bool> isBeingWritten, List<uint> released)
+        long current, long durableTransactionId, ReaderRegistry readers, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
     {
         // Check the checkpoint before the readers, because a backup of the last checkpoint may begin until the next checkpoint is durable.
-        while (_shortLivedInCheckpoint.TryPeek(out (FreedPages Pages, long Created) oldest) && oldest.Pages.Transaction <= durableTransaction)
-            _shortLived.Enqueue(_shortLivedInCheckpoint.Dequeue());
-        while (_shortLived.TryPeek(out (FreedPages Pages, long Created) shortLived))
+        while (_shortLivedPagesInCheckpoint.TryPeek(out (FreedPages Pages, long Created) oldest)
+            && oldest.Pages.TransactionId <= durableTransactionId)
+            _shortLivedPages.Enqueue(_shortLivedPagesInCheckpoint.Dequeue());
+        while (_shortLivedPages.TryPeek(out (FreedPages Pages, long Created) shortLived))
         {
             // Subtract 1, because a store check registers its snapshot as one transaction older than its root.
-            if (!readers.HasSnapshotBetween(shortLived.Created - 1, shortLived.Pages.Transaction))
-                Release(shortLived.Pages, isBeingWritten, released);
-            else if (shortLived.Pages.Transaction > current - LongReaderAgeTransactions)
+            if (!readers.HasSnapshotBetween(shortLived.Created - 1, shortLived.Pages.TransactionId))
+                Release(shortLived.Pages, isBeingWritten, releasedPages);
+            else if (shortLived.Pages.TransactionId > current - LongReaderAgeTransactions)
                 return;
             else
                 _awaitingReaders.Enqueue(shortLived.Pages);     // the blocking reader has become long-running too
-            _shortLived.Dequeue();
+            _shortLivedPages.Dequeue();
         }
     }
 
     /// <summary>Frees the pages that neither a checkpoint nor a reader at or after <paramref name="oldestSnapshot"/> can reach.</summary>
     /// <param name="oldestSnapshot">Transaction of the oldest root in use.</param>
-    /// <param name="durableTransaction">Transaction of the last durable checkpoint.</param>
+    /// <param name="durableTransactionId">Transaction of the last durable checkpoint.</param>
     /// <param name="pagesMax">The approximate limit on the pages to process from each of the two queues.</param>
-    /// <param name="released">Receives the pages that are free now.</param>
+    /// <param name="releasedPages">Receives the pages that are free now.</param>
     /// <param name="isBeingWritten">Whether a page has a write in flight. Such a page is freed after the write.</param>
     /// <param name="evictable">Receives the pages that now wait only for a checkpoint, and can be evicted from memory.</param>
     /// <returns>Whether more pages may remain.</returns>
     public bool Reclaim(
-        long oldestSnapshot, long durableTransaction, int pagesMax, Func<uint, bool> isBeingWritten, List<uint> released, List<uint> evictable)
+        long oldestSnapshot, long durableTransactionId, int pagesMax, Func<uint, bool> isBeingWritten, List<uint> releasedPages, List<uint> evictable)
     {
-        if (_beingWritten.Count > 0)
-            ReleaseWritten(isBeingWritten, released);
-        int budget = pagesMax;
-        while (TryDequeue(_awaitingReaders, oldestSnapshot, ref budget, out FreedPages? freed))
+        if (_pagesBeingWritten.Count > 0)
+            ReleaseWrittenPages(isBeingWritten, releasedPages);
+        int pagesLeft = pagesMax;
+        while (TryDequeue(_awaitingReaders, oldestSnapshot, ref pagesLeft, out FreedPages? freed))
         {
             if (freed.IsInCheckpoint)
             {
@@ -145,88 +146,88 @@ internal sealed class PageFreeList
             }
             else
             {
-                Release(freed, isBeingWritten, released);
+                Release(freed, isBeingWritten, releasedPages);
             }
         }
-        bool hasMore = budget <= 0;
-        budget = pagesMax;
-        while (TryDequeue(_awaitingCheckpoint, Math.Min(oldestSnapshot, durableTransaction), ref budget, out FreedPages? freed))
-            Release(freed, isBeingWritten, released);
-        return hasMore || budget <= 0;
+        bool hasMore = pagesLeft <= 0;
+        pagesLeft = pagesMax;
+        while (TryDequeue(_awaitingCheckpoint, Math.Min(oldestSnapshot, durableTransactionId), ref pagesLeft, out FreedPages? freed))
+            Release(freed, isBeingWritten, releasedPages);
+        return hasMore || pagesLeft <= 0;
     }
 
     /// <summary>Returns the free pages for a checkpoint of the current root, which are all pages that the root does not reach.</summary>
     public PageBitmap GetFreePagesForCheckpoint()
     {
-        PageBitmap free = _free.Copy();
+        PageBitmap freePages = _freePages.Copy();
         foreach (FreedPages freed in _awaitingReaders)
-            SetAll(free, freed);
+            SetAll(freePages, freed);
         foreach (FreedPages freed in _awaitingCheckpoint)
-            SetAll(free, freed);
-        foreach ((FreedPages freed, _) in _shortLived.Concat(_shortLivedInCheckpoint))
-            SetAll(free, freed);
-        foreach (uint page in _beingWritten)
-            free.Set(page);
-        return free;
+            SetAll(freePages, freed);
+        foreach ((FreedPages freed, _) in _shortLivedPages.Concat(_shortLivedPagesInCheckpoint))
+            SetAll(freePages, freed);
+        foreach (uint page in _pagesBeingWritten)
+            freePages.Set(page);
+        return freePages;
     }
 
-    private static void SetAll(PageBitmap free, FreedPages freed)
+    private static void SetAll(PageBitmap freePages, FreedPages freed)
     {
         foreach (uint page in freed.Pages)
-            free.Set(page);
+            freePages.Set(page);
     }
 
-    private static bool TryDequeue(Queue<FreedPages> queue, long transactionMax, ref int budget, [NotNullWhen(true)] out FreedPages? freed)
+    private static bool TryDequeue(Queue<FreedPages> queue, long transactionIdMax, ref int pagesLeft, [NotNullWhen(true)] out FreedPages? freed)
     {
-        if (budget <= 0 || !queue.TryPeek(out freed) || freed.Transaction > transactionMax)
+        if (pagesLeft <= 0 || !queue.TryPeek(out freed) || freed.TransactionId > transactionIdMax)
         {
             freed = null;
             return false;
         }
-        budget -= queue.Dequeue().Pages.Length;
+        pagesLeft -= queue.Dequeue().Pages.Length;
         return true;
     }
 
-    private void Release(FreedPages freed, Func<uint, bool> isBeingWritten, List<uint> released)
+    private void Release(FreedPages freed, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
     {
         foreach (uint page in freed.Pages)
         {
             if (isBeingWritten(page))
-                _beingWritten.Add(page);
+                _pagesBeingWritten.Add(page);
             else
-                Release(page, released);
+                Release(page, releasedPages);
         }
     }
 
-    private void ReleaseWritten(Func<uint, bool> isBeingWritten, List<uint> released)
+    private void ReleaseWrittenPages(Func<uint, bool> isBeingWritten, List<uint> releasedPages)
     {
-        _beingWritten.RemoveAll(page =>
+        _pagesBeingWritten.RemoveAll(page =>
         {
             if (isBeingWritten(page))
                 return false;
-            Release(page, released);
+            Release(page, releasedPages);
             return true;
         });
     }
 
-    private void Release(uint page, List<uint> released)
+    private void Release(uint page, List<uint> releasedPages)
     {
         PendingFreeCount--;
-        _free.Set(page);
-        released.Add(page);
+        _freePages.Set(page);
+        releasedPages.Add(page);
     }
 
     private uint Extend(uint length)
     {
         uint page = PageCount;
         PageCount = checked(page + length);
-        _free.Grow(PageCount);
+        _freePages.Grow(PageCount);
         return page;
     }
 
-    private sealed class FreedPages(long transaction, uint[] pages, bool isInCheckpoint)
+    private sealed class FreedPages(long transactionId, uint[] pages, bool isInCheckpoint)
     {
-        public long Transaction => transaction;
+        public long TransactionId => transactionId;
 
         public bool IsInCheckpoint => isInCheckpoint;
 

@@ -15,10 +15,10 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     private readonly object _gate = new();
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
-    private readonly PageWriteCoalescer _staging;
+    private readonly PageWriteCoalescer _writeCoalescer;
     private readonly List<uint> _pages = [];     // changed only by the writer, while no batch is in flight
     private Thread? _thread;
-    private uint _growthTarget;
+    private uint _growthTargetPageCount;
     private (uint First, uint Last)? _writeBackRange;
     private long _batchesDone;
     private bool _hasFailed;
@@ -29,7 +29,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         _file = file;
         _cache = cache;
-        _staging = new PageWriteCoalescer(file, cache.Checksums.MarkWrittenInBackground);
+        _writeCoalescer = new PageWriteCoalescer(file, cache.Checksums.MarkWrittenInBackground);
     }
 
     /// <summary>The number of batches started. Writer only.</summary>
@@ -43,18 +43,18 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
 
     /// <summary>Starts a batch. No other batch may be in flight. Writer only, between two changes.</summary>
     /// <param name="pages">Dirty pages, in order.</param>
-    /// <param name="growthTarget">The page count to grow the file to first, or 0 to keep its size.</param>
+    /// <param name="growthTargetPageCount">The page count to grow the file to first, or 0 to keep its size.</param>
     /// <param name="writeBackRange">A range of pages to start writeback for. It must be null while a checkpoint is running.</param>
-    public void Begin(List<uint> pages, uint growthTarget = 0, (uint First, uint Last)? writeBackRange = null)
+    public void BeginBatch(List<uint> pages, uint growthTargetPageCount = 0, (uint First, uint Last)? writeBackRange = null)
     {
         Invariant.Check(!IsBusy);
         _unexpectedError?.Throw();
-        _cache.Dirty.MarkBeingWritten(pages);
+        _cache.DirtyPages.MarkBeingWritten(pages);
         lock (_gate)
         {
             _pages.Clear();
             _pages.AddRange(pages);
-            (_growthTarget, _writeBackRange) = (growthTarget, writeBackRange);
+            (_growthTargetPageCount, _writeBackRange) = (growthTargetPageCount, writeBackRange);
             BatchesStarted++;
             Monitor.PulseAll(_gate);
         }
@@ -68,11 +68,11 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     public bool HasFailed => Volatile.Read(ref _hasFailed);
 
     /// <summary>Waits until a batch and all earlier batches have finished.</summary>
-    public void Wait(long batch)
+    public void WaitForBatch(long batchNumber)
     {
         lock (_gate)
         {
-            while (_batchesDone < batch)
+            while (_batchesDone < batchNumber)
                 Monitor.Wait(_gate);
         }
     }
@@ -102,8 +102,8 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         try
         {
-            if (_growthTarget > 0)
-                _file.Grow(_growthTarget);
+            if (_growthTargetPageCount > 0)
+                _file.Grow(_growthTargetPageCount);
             if (_writeBackRange is var (first, last))
                 _file.BeginWriteBack(first, last);
             Write();
@@ -111,14 +111,14 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
         }
         catch (Exception exception)
         {
-            _staging.Discard();
+            _writeCoalescer.Discard();
             if (exception is not StorageException)
                 _unexpectedError = ExceptionDispatchInfo.Capture(exception);
             return false;
         }
         finally
         {
-            _cache.Dirty.RequeueUnwritten(_pages);
+            _cache.DirtyPages.RequeueUnwritten(_pages);
         }
     }
 
@@ -126,13 +126,13 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         foreach (uint page in _pages)
         {
-            NodePage copy = _staging.Stage(page);
+            NodePage copy = _writeCoalescer.Stage(page);
             Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
             // Skip the seal if the writer changed the page, because the copy may then be torn.
-            if (_cache.Dirty.IsBeingWritten(page))
+            if (_cache.DirtyPages.IsBeingWritten(page))
                 _cache.Checksums.FillChildChecksums(copy);
         }
-        _staging.Write();
+        _writeCoalescer.Write();
     }
 
     public void Dispose()
@@ -143,6 +143,6 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
             Monitor.PulseAll(_gate);
         }
         _thread?.Join();
-        _staging.Dispose();
+        _writeCoalescer.Dispose();
     }
 }

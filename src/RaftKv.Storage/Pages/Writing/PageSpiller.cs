@@ -13,9 +13,9 @@ internal sealed unsafe class PageSpiller : IDisposable
 
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
-    private readonly BackgroundPageWriter? _background;
+    private readonly BackgroundPageWriter? _backgroundWriter;
     private long _pagesAtLastGrow;      // the file's page count at the last attempt to grow it in the background
-    private readonly PageWriteCoalescer _staging;
+    private readonly PageWriteCoalescer _writeCoalescer;
     private readonly List<uint> _pages = [];
     private readonly List<uint> _fullPages = [];
     private readonly List<uint> _batch = [];
@@ -33,8 +33,8 @@ internal sealed unsafe class PageSpiller : IDisposable
     {
         _file = file;
         _cache = cache;
-        _background = background;
-        _staging = new PageWriteCoalescer(file, cache.Checksums.MarkSpilled);
+        _backgroundWriter = background;
+        _writeCoalescer = new PageWriteCoalescer(file, cache.Checksums.MarkSpilled);
     }
 
     /// <summary>
@@ -44,79 +44,82 @@ internal sealed unsafe class PageSpiller : IDisposable
     public void AddFullPage(uint page) => _fullPages.Add(page);
 
     /// <summary>Writes some pages if too many are dirty, and writes full pages once enough of them are queued.</summary>
-    /// <param name="checkpointTransaction">
+    /// <param name="checkpointTransactionId">
     /// The newest transaction in the running checkpoint, which writes its own pages. 0 if none is running.
     /// </param>
-    public void SpillIfNeeded(long checkpointTransaction)
+    public void SpillIfNeeded(long checkpointTransactionId)
     {
-        if (_background is { IsBusy: true })
+        if (_backgroundWriter is { IsBusy: true })
         {
-            if (!_cache.Dirty.IsOverLimit)
+            if (!_cache.DirtyPages.IsOverLimit)
                 return;
             WaitForWrites();
         }
         // Full pages can wait during a checkpoint, because the device is busy and writes to the file would block.
-        if (_fullPages.Count >= PagesMax && checkpointTransaction == 0)
+        if (_fullPages.Count >= PagesMax && checkpointTransactionId == 0)
             WriteFullPages();
-        if (_background is null ? !_cache.Dirty.IsOverLimit : _background.IsBusy || !_cache.Dirty.IsNearLimit)
+        if (_backgroundWriter is null ? !_cache.DirtyPages.IsOverLimit : _backgroundWriter.IsBusy || !_cache.DirtyPages.IsNearLimit)
             return;
         _pages.Clear();
-        _cache.Dirty.TakeSpillable(_pages, PagesMax, checkpointTransaction);
+        _cache.DirtyPages.TakeSpillable(_pages, PagesMax, checkpointTransactionId);
         SortPages();
         // After a failed background write, write synchronously when too many pages are dirty, so that the writer gets the error.
-        if (_background is null || (_background.HasFailed && _cache.Dirty.IsOverLimit))
+        if (_backgroundWriter is null || (_backgroundWriter.HasFailed && _cache.DirtyPages.IsOverLimit))
             Write();
         else if (_pages.Count > 0)
-            _background.Begin(_pages);
+            _backgroundWriter.BeginBatch(_pages);
     }
 
     /// <summary>The number of background batches started. Writer only.</summary>
-    public long BatchesStarted => _background?.BatchesStarted ?? 0;
+    public long BatchesStarted => _backgroundWriter?.BatchesStarted ?? 0;
 
     /// <summary>Whether a page has a background write in flight. Writer only.</summary>
-    public bool IsWriting(uint page) => _background is not null && _background.IsWriting(page);
+    public bool IsWriting(uint page) => _backgroundWriter is not null && _backgroundWriter.IsWriting(page);
 
     /// <summary>Waits until the given number of background batches have finished.</summary>
-    public void WaitFor(long batch) => _background?.Wait(batch);
+    public void WaitForBatch(long batchNumber) => _backgroundWriter?.WaitForBatch(batchNumber);
 
     /// <summary>Waits until no background write is in flight. Writer only.</summary>
-    public void WaitForWrites() => WaitFor(BatchesStarted);
+    public void WaitForWrites() => WaitForBatch(BatchesStarted);
 
     /// <summary>Grows the file in the background before the space is needed. Writer only.</summary>
-    /// <param name="pages">The target page count, or 0 if the file is large enough.</param>
-    public void GrowInBackground(uint pages)
+    /// <param name="targetPageCount">The target page count, or 0 if the file is large enough.</param>
+    public void GrowInBackground(uint targetPageCount)
     {
-        long allocated = _file.AllocatedPages;
-        if (pages == 0 || _background is null || _background.IsBusy || allocated == _pagesAtLastGrow)
+        long allocatedPages = _file.AllocatedPages;
+        if (targetPageCount == 0 || _backgroundWriter is null || _backgroundWriter.IsBusy || allocatedPages == _pagesAtLastGrow)
             return;
-        _pagesAtLastGrow = allocated;
+        _pagesAtLastGrow = allocatedPages;
         _pages.Clear();
-        _background.Begin(_pages, pages);
+        _backgroundWriter.BeginBatch(_pages, targetPageCount);
     }
 
     /// <summary>Notes that a large value was written to pages of its own. Writer only.</summary>
-    public void AddOverflowPages(uint first, uint pages)
+    public void AddOverflowPages(uint firstPage, uint pageCount)
     {
-        uint last = first + pages - 1;
-        _overflowRange = _overflowPageCount == 0 ? (first, last) : (Math.Min(_overflowRange.First, first), Math.Max(_overflowRange.Last, last));
-        _overflowPageCount += pages;
+        uint lastPage = firstPage + pageCount - 1;
+        _overflowRange = _overflowPageCount == 0
+            ? (firstPage, lastPage)
+            : (Math.Min(_overflowRange.First, firstPage), Math.Max(_overflowRange.Last, lastPage));
+        _overflowPageCount += pageCount;
     }
 
     /// <summary>
     /// Starts background writeback of large values, a little at a time. Otherwise the checkpoint's flush would write them all at once, and block
     /// every log flush. Writer only.
     /// </summary>
-    /// <param name="checkpointTransaction">As for <see cref="SpillIfNeeded"/>.</param>
+    /// <param name="checkpointTransactionId">As for <see cref="SpillIfNeeded"/>.</param>
     /// <remarks>
     /// The kernel reports a failed write only once, so this must not run concurrently with a checkpoint's flush. It does not start during a
     /// checkpoint, and a checkpoint first waits for any writeback that has started.
     /// </remarks>
-    public void WriteBackOverflowPages(long checkpointTransaction)
+    public void WriteBackOverflowPages(long checkpointTransactionId)
     {
-        if (_overflowPageCount * _file.PageSizeBytes < OverflowWriteBackBytes || checkpointTransaction != 0 || _background is not { IsBusy: false })
+        if (_overflowPageCount * _file.PageSizeBytes < OverflowWriteBackBytes || checkpointTransactionId != 0
+            || _backgroundWriter is not { IsBusy: false })
             return;
         _pages.Clear();
-        _background.Begin(_pages, writeBackRange: _overflowRange);
+        _backgroundWriter.BeginBatch(_pages, writeBackRange: _overflowRange);
         _overflowPageCount = 0;
     }
 
@@ -126,9 +129,9 @@ internal sealed unsafe class PageSpiller : IDisposable
     /// </summary>
     public IReadOnlyList<(uint First, uint Last)> TakeWrittenRanges()
     {
-        List<(uint First, uint Last)> written = _writtenRanges;
+        List<(uint First, uint Last)> writtenRanges = _writtenRanges;
         _writtenRanges = [];
-        return written;
+        return writtenRanges;
     }
 
     private void WriteFullPages()
@@ -137,19 +140,19 @@ internal sealed unsafe class PageSpiller : IDisposable
         _batch.AddRange(_fullPages[..PagesMax]);
         _fullPages.RemoveRange(0, PagesMax);
         _pages.Clear();
-        _cache.Dirty.ListDirty(_batch, _pages, checkpointTransaction: 0);
+        _cache.DirtyPages.ListDirty(_batch, _pages, checkpointTransactionId: 0);
         SortPages();
         try
         {
-            if (_background is not null)
-                _background.Begin(_pages);
+            if (_backgroundWriter is not null)
+                _backgroundWriter.BeginBatch(_pages);
             else
                 Write();
         }
         catch (StorageFullException)
         {
             // The pages stay dirty. The checkpoint that must write them reports the full disk.
-            _staging.Discard();
+            _writeCoalescer.Discard();
             return;
         }
         if (_pages.Count > 0)
@@ -173,16 +176,16 @@ internal sealed unsafe class PageSpiller : IDisposable
     {
         foreach (uint page in _pages)
         {
-            NodePage copy = _staging.Stage(page);
+            NodePage copy = _writeCoalescer.Stage(page);
             Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
             _cache.Checksums.FillChildChecksums(copy);
         }
-        _staging.Write();
+        _writeCoalescer.Write();
     }
 
     public void Dispose()
     {
-        _background?.Dispose();
-        _staging.Dispose();
+        _backgroundWriter?.Dispose();
+        _writeCoalescer.Dispose();
     }
 }

@@ -7,9 +7,9 @@ internal sealed unsafe class PageWriteCoalescer(PageFile file, Action<uint, uint
 {
     private const int StagingBytes = 1 << 20;
 
-    private readonly byte* _staging = (byte*)NativeMemory.AlignedAlloc(StagingBytes, 4096);
-    private uint _first;
-    private int _count;
+    private readonly byte* _stagingBuffer = (byte*)NativeMemory.AlignedAlloc(StagingBytes, 4096);
+    private uint _firstStagedPage;
+    private int _stagedPageCount;
 
     /// <summary>
     /// Returns the buffer for a page, which must be filled before the next call. If the page is not adjacent to the staged pages, those are written
@@ -17,28 +17,28 @@ internal sealed unsafe class PageWriteCoalescer(PageFile file, Action<uint, uint
     /// </summary>
     public NodePage Stage(uint page)
     {
-        if (_count > 0 && (page != _first + _count || (_count + 1) * file.PageSizeBytes > StagingBytes))
+        if (_stagedPageCount > 0 && (page != _firstStagedPage + _stagedPageCount || (_stagedPageCount + 1) * file.PageSizeBytes > StagingBytes))
             Write();
-        if (_count == 0)
-            _first = page;
-        return new NodePage(_staging + (long)_count++ * file.PageSizeBytes);
+        if (_stagedPageCount == 0)
+            _firstStagedPage = page;
+        return new NodePage(_stagingBuffer + (long)_stagedPageCount++ * file.PageSizeBytes);
     }
 
     /// <summary>Writes the staged pages, and reports each page and its checksum to the callback.</summary>
     public void Write()
     {
-        int count = _count;
-        _count = 0;
+        int count = _stagedPageCount;
+        _stagedPageCount = 0;
         if (count == 0)
             return;
-        var bytes = new ReadOnlySpan<byte>(_staging, count * file.PageSizeBytes);
-        file.Write(_first, bytes);
+        var bytes = new ReadOnlySpan<byte>(_stagingBuffer, count * file.PageSizeBytes);
+        file.Write(_firstStagedPage, bytes);
         for (int i = 0; i < count; i++)
-            onWritten?.Invoke(_first + (uint)i, PageChecksum.Of(bytes.Slice(i * file.PageSizeBytes, file.PageSizeBytes)));
+            onWritten?.Invoke(_firstStagedPage + (uint)i, PageChecksum.Compute(bytes.Slice(i * file.PageSizeBytes, file.PageSizeBytes)));
     }
 
     /// <summary>Discards the staged pages, of which the last may be incomplete.</summary>
-    public void Discard() => _count = 0;
+    public void Discard() => _stagedPageCount = 0;
 
-    public void Dispose() => NativeMemory.AlignedFree(_staging);
+    public void Dispose() => NativeMemory.AlignedFree(_stagingBuffer);
 }

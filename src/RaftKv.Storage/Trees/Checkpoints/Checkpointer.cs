@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Trees;
 /// Published pages never change, so a checkpoint is just another reader, which writes the dirty pages under its root. After a failed flush the disk's
 /// state is unknown, so the store rejects writes and checkpoints until it is reopened.
 /// </remarks>
-internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages)
+internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock writeLock, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages)
     : IDisposable
 {
     // Work that blocks the writer is split into slices of well under a millisecond. A waiting writer runs between slices.
@@ -23,12 +23,12 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
 
     private readonly SemaphoreSlim _checkpointLock = new(1, 1);
     private readonly TreeCheckpointWriter _checkpointWriter =
-        new(store.File, store.Cache, new PageReader(store.Cache, store.Readers, store.Readers.Acquire()));
+        new(pageManager.File, pageManager.Cache, new PageReader(pageManager.Cache, pageManager.Readers, pageManager.Readers.Acquire()));
     private MetaPage _meta = meta;
     private List<uint> _freeListPages = freeListPages;
-    private ReplayCost _costInCheckpoint;      // the replay work that the running checkpoint will save
+    private ReplayCost _replayCostInCheckpoint;      // the replay work that the running checkpoint will save
     private long _pagesReplaced;           // since the newest checkpoint
-    private long _replacedInCheckpoint;    // the pages replaced before the running checkpoint began
+    private long _pagesReplacedBeforeCheckpoint;    // the pages replaced before the running checkpoint began
     private long _bytesToThrottle;
 
     /// <summary>The newest durable checkpoint.</summary>
@@ -58,7 +58,7 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
     {
         PendingReplayCost += transaction.Cost;
         _pagesReplaced += transaction.CheckpointedPagesTouched;
-        _bytesToThrottle += transaction.Cost.InBytes(store.PageSizeBytes);
+        _bytesToThrottle += transaction.Cost.InBytes(pageManager.PageSizeBytes);
     }
 
     /// <summary>
@@ -71,13 +71,13 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
     /// </param>
     public void Throttle(long bytesMax)
     {
-        bool isBehind = store.CheckpointingTransaction != 0
-            && (PendingReplayCost - _costInCheckpoint).InBytes(store.PageSizeBytes) > bytesMax + bytesMax / 2;
-        long milliseconds = isBehind ? Math.Min(_bytesToThrottle * 1000 / bytesMax, ThrottleMillisecondsMax) : 0;
-        if (isBehind && milliseconds == 0)
+        bool isBehind = pageManager.CheckpointingTransactionId != 0
+            && (PendingReplayCost - _replayCostInCheckpoint).InBytes(pageManager.PageSizeBytes) > bytesMax + bytesMax / 2;
+        long delayMilliseconds = isBehind ? Math.Min(_bytesToThrottle * 1000 / bytesMax, ThrottleMillisecondsMax) : 0;
+        if (isBehind && delayMilliseconds == 0)
             return;
         _bytesToThrottle = 0;
-        if (milliseconds > 0 && _checkpointLock.Wait((int)milliseconds))
+        if (delayMilliseconds > 0 && _checkpointLock.Wait((int)delayMilliseconds))
             _checkpointLock.Release();
     }
 
@@ -87,7 +87,8 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
         _checkpointLock.Wait();
         try
         {
-            if (store.Failure is null && !store.IsClosed && store.Current.Transaction == store.DurableTransaction)
+            if (pageManager.FailureReason is null && !pageManager.IsClosed
+                && pageManager.CurrentState.TransactionId == pageManager.DurableTransactionId)
             {
                 ReleaseSpace(isUnderLoad: false);    // readers may have blocked this at the last checkpoint
                 return;
@@ -100,13 +101,13 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
             }
             catch (Exception exception) when (exception is not (StorageFullException or StorageBusyException))
             {
-                store.Failure = exception.Message;
+                pageManager.FailureReason = exception.Message;
                 throw;
             }
         }
         finally
         {
-            store.CheckpointingTransaction = 0;
+            pageManager.CheckpointingTransactionId = 0;
             _checkpointLock.Release();
         }
     }
@@ -119,31 +120,32 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
         writeLock.Enter();
         try
         {
-            store.ThrowIfUnusable();
-            PageBitmap free = store.FreeList.GetFreePagesForCheckpoint();
+            pageManager.ThrowIfUnusable();
+            PageBitmap freePages = pageManager.FreeList.GetFreePagesForCheckpoint();
             foreach (uint page in _freeListPages)
-                free.Set(page);
+                freePages.Set(page);
             // Allocating a page can split a run of the free list, which adds at most two five-byte numbers.
-            int capacity = store.PageSizeBytes - FreeListCodec.HeaderBytes;
-            int listBytes = FreeListCodec.Encode(free).Length;
-            int count = (listBytes + 10 + capacity - 11) / (capacity - 10);
-            store.Space.EnsureSpace((uint)count, fromReserve: true);
+            int capacity = pageManager.PageSizeBytes - FreeListCodec.HeaderBytes;
+            int freeListBytes = FreeListCodec.Encode(freePages).Length;
+            int count = (freeListBytes + 10 + capacity - 11) / (capacity - 10);
+            pageManager.SpaceAllocator.EnsureSpace((uint)count, fromReserve: true);
             var pages = new List<uint>(count);
             while (pages.Count < count)
             {
-                uint page = store.FreeList.Take();
+                uint page = pageManager.FreeList.TakePage();
                 pages.Add(page);
-                if (page < free.PageCount)
-                    free.Clear(page);
+                if (page < freePages.PageCount)
+                    freePages.Clear(page);
             }
-            free.Grow(store.FreeList.PageCount);
-            store.LatestCheckpointTransaction = store.Current.Transaction;
-            store.CheckpointingTransaction = store.LatestCheckpointTransaction;
-            _costInCheckpoint = PendingReplayCost;
-            _replacedInCheckpoint = _pagesReplaced;
-            store.Cache.Dirty.AssignToCheckpoint();
+            freePages.Grow(pageManager.FreeList.PageCount);
+            pageManager.LatestCheckpointTransactionId = pageManager.CurrentState.TransactionId;
+            pageManager.CheckpointingTransactionId = pageManager.LatestCheckpointTransactionId;
+            _replayCostInCheckpoint = PendingReplayCost;
+            _pagesReplacedBeforeCheckpoint = _pagesReplaced;
+            pageManager.Cache.DirtyPages.AssignToCheckpoint();
             return new CheckpointInput(
-                store.Current, free, pages, store.FreeList.PageCount, store.Spiller.TakeWrittenRanges(), store.Spiller.BatchesStarted);
+                pageManager.CurrentState, freePages, pages, pageManager.FreeList.PageCount, pageManager.Spiller.TakeWrittenRanges(),
+                pageManager.Spiller.BatchesStarted);
         }
         finally
         {
@@ -166,48 +168,50 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
 
     private void Write(CheckpointInput input)
     {
-        store.Spiller.WaitFor(input.LastBackgroundBatch);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
-        Volatile.Write(ref _meta, _checkpointWriter.Write(input, _meta.Sequence + 1));
+        pageManager.Spiller.WaitForBatch(input.LastBackgroundBatch);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
+        Volatile.Write(ref _meta, _checkpointWriter.Write(input, _meta.CheckpointSequence + 1));
     }
 
     private void Complete(CheckpointInput input)
     {
         writeLock.RunInSlices(() => MarkDurable(input));
-        writeLock.RunInSlices(() => store.Cache.Dirty.PruneCheckpointedPages(PageManager.PagesReclaimedPerSlice));
+        writeLock.RunInSlices(() => pageManager.Cache.DirtyPages.PruneCheckpointedPages(PageManager.PagesReclaimedPerSlice));
         uint[] roots = [.. input.State.Trees.Select(tree => tree.Root.Page)];
-        uint leaf = 0;
-        writeLock.RunInSlices(() => store.Cache.Checksums.Prune(
-            ref leaf, LeavesPrunedPerSlice, store.Readers.OldestSnapshot(input.State.Transaction) >= input.State.Transaction, roots));
-        ReleaseSpace(isUnderLoad: store.Current.Transaction > input.State.Transaction);
+        uint pageTableLeafIndex = 0;
+        writeLock.RunInSlices(() => pageManager.Cache.Checksums.Prune(
+            ref pageTableLeafIndex, LeavesPrunedPerSlice, pageManager.Readers.OldestSnapshot(input.State.TransactionId) >= input.State.TransactionId,
+            roots));
+        ReleaseSpace(isUnderLoad: pageManager.CurrentState.TransactionId > input.State.TransactionId);
     }
 
     private void ReleaseSpace(bool isUnderLoad)
     {
-        writeLock.RunInSlices(store.Reclaim);
+        writeLock.RunInSlices(pageManager.ReclaimFreedPages);
         writeLock.RunInSlices(TrimTail);
         // No durable root reaches the free pages at the end, so the file can be truncated. Under load, keep a small excess. Otherwise the next puts
         // would grow the file again, and the writer would wait for the device both times.
         writeLock.RunInSlices(
-            () => store.File.AllocatedPages > store.Space.PagesToKeep + (isUnderLoad ? store.Space.PagesToKeep / TruncateThresholdDivisor : 0)
-            && store.File.TruncateToward(store.Space.PagesToKeep, BytesTruncatedPerSlice));
+            () => pageManager.File.AllocatedPages > pageManager.SpaceAllocator.PagesToKeep
+                + (isUnderLoad ? pageManager.SpaceAllocator.PagesToKeep / TruncateThresholdDivisor : 0)
+            && pageManager.File.TruncateToward(pageManager.SpaceAllocator.PagesToKeep, BytesTruncatedPerSlice));
     }
 
     private bool MarkDurable(CheckpointInput input)
     {
-        store.DurableTransaction = input.State.Transaction;
-        shrinker.OnCheckpoint(_replacedInCheckpoint, _costInCheckpoint.Bytes);
-        _pagesReplaced -= _replacedInCheckpoint;
-        PendingReplayCost -= _costInCheckpoint;
-        _costInCheckpoint = default;
+        pageManager.DurableTransactionId = input.State.TransactionId;
+        shrinker.OnCheckpoint(_pagesReplacedBeforeCheckpoint, _replayCostInCheckpoint.Bytes);
+        _pagesReplaced -= _pagesReplacedBeforeCheckpoint;
+        PendingReplayCost -= _replayCostInCheckpoint;
+        _replayCostInCheckpoint = default;
         // The old free list's pages wait for one more checkpoint, because a backup may be reading the checkpoint that they belong to.
-        store.FreeList.AddFreed(input.State.Transaction + 1, _freeListPages, inCheckpoint: true);
+        pageManager.FreeList.AddFreedPages(input.State.TransactionId + 1, _freeListPages, inCheckpoint: true);
         _freeListPages = input.FreeListPages;
         return false;
     }
 
     private bool TrimTail()
     {
-        store.FreeList.TrimTail();
+        pageManager.FreeList.TrimTail();
         return false;
     }
 
@@ -217,7 +221,7 @@ internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, 
         try
         {
             foreach (uint page in pages)
-                store.FreeList.Return(page);
+                pageManager.FreeList.Return(page);
         }
         finally
         {

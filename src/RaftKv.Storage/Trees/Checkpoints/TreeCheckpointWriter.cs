@@ -16,8 +16,8 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
     private readonly PageReader _reader;
-    private readonly PageWriteCoalescer _staging;
-    private readonly List<List<uint>> _levels = [];
+    private readonly PageWriteCoalescer _writeCoalescer;
+    private readonly List<List<uint>> _dirtyPagesByLevel = [];
     private readonly List<PagePointer> _children = [];     // a stack of the children of the branches on the current path
 
     public TreeCheckpointWriter(PageFile file, TreePageCache cache, PageReader reader)
@@ -25,7 +25,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         _file = file;
         _cache = cache;
         _reader = reader;
-        _staging = new PageWriteCoalescer(file, cache.Checksums.MarkWritten);
+        _writeCoalescer = new PageWriteCoalescer(file, cache.Checksums.MarkWritten);
     }
 
     /// <summary>Makes a state durable: its pages first, then the meta page that references them.</summary>
@@ -37,13 +37,13 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         foreach ((uint first, uint last) in input.WrittenRanges)
             _file.BeginWriteBack(first, last);
         TreeRoot[] trees = WriteTrees(input.State);
-        PagePointer freeList = FreeListCodec.WriteChain(_file, FreeListCodec.Encode(input.Free), input.FreeListPages.ToArray());
+        PagePointer freeList = FreeListCodec.WriteChain(_file, FreeListCodec.Encode(input.FreePages), input.FreeListPages.ToArray());
         _file.Flush();
         var meta = new MetaPage
         {
             PageSizeBytes = _file.PageSizeBytes,
-            Sequence = sequence,
-            Transaction = input.State.Transaction,
+            CheckpointSequence = sequence,
+            TransactionId = input.State.TransactionId,
             PageCount = input.PageCount,
             FreeList = freeList,
             Trees = trees,
@@ -58,13 +58,13 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     private TreeRoot[] WriteTrees(TreeState state)
     {
         _children.Clear();
-        _levels.ForEach(level => level.Clear());
+        _dirtyPagesByLevel.ForEach(level => level.Clear());
         _reader.Pin();
         try
         {
             foreach (TreeRoot tree in state.Trees)
                 CollectDirtyPages(tree.Root, -1);
-            foreach (List<uint> level in _levels)
+            foreach (List<uint> level in _dirtyPagesByLevel)
                 WriteLevel(level);
             _reader.Pin();
             var trees = (TreeRoot[])state.Trees.Clone();
@@ -74,7 +74,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         }
         finally
         {
-            _staging.Discard();    // after an exception, the next checkpoint must not write these pages
+            _writeCoalescer.Discard();    // after an exception, the next checkpoint must not write these pages
             _reader.Unpin();
         }
     }
@@ -87,16 +87,16 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     {
         if (pointer.IsNone || !_cache.Checksums.NeedsWriting(pointer.Page))
             return;
-        int first = _children.Count;
+        int firstChildIndex = _children.Count;
         if (level != 0)
             level = AddChildren(pointer);
-        int end = _children.Count;
-        while (_levels.Count <= level)
-            _levels.Add([]);
-        _levels[level].Add(pointer.Page);
-        for (int i = first; i < end; i++)
+        int endChildIndex = _children.Count;
+        while (_dirtyPagesByLevel.Count <= level)
+            _dirtyPagesByLevel.Add([]);
+        _dirtyPagesByLevel[level].Add(pointer.Page);
+        for (int i = firstChildIndex; i < endChildIndex; i++)
             CollectDirtyPages(_children[i], level - 1);
-        _children.RemoveRange(first, end - first);
+        _children.RemoveRange(firstChildIndex, endChildIndex - firstChildIndex);
     }
 
     private int AddChildren(PagePointer pointer)
@@ -116,17 +116,17 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         {
             if (i > 0 && i % pagesPerWriteBack == 0)
             {
-                _staging.Write();
+                _writeCoalescer.Write();
                 _file.BeginWriteBack(pages[i - pagesPerWriteBack], pages[i - 1]);
             }
             Stage(pages[i]);
         }
-        _staging.Write();
+        _writeCoalescer.Write();
     }
 
     private void Stage(uint page)
     {
-        NodePage copy = _staging.Stage(page);
+        NodePage copy = _writeCoalescer.Stage(page);
         _reader.Pin();
         NodePage original;
         do
@@ -151,6 +151,6 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     public void Dispose()
     {
         ReaderRegistry.Release(_reader.Slot);
-        _staging.Dispose();
+        _writeCoalescer.Dispose();
     }
 }

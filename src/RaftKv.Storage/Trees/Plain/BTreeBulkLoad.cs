@@ -12,8 +12,8 @@ public sealed class BTreeBulkLoad : IDisposable
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
     private readonly TreeBulkLoader _loader;
-    private readonly byte[] _reference = new byte[OverflowReference.Bytes];
-    private bool _ended;
+    private readonly byte[] _overflowReference = new byte[OverflowReference.SizeBytes];
+    private bool _hasEnded;
 
     internal BTreeBulkLoad(TreeStore store)
     {
@@ -21,9 +21,9 @@ public sealed class BTreeBulkLoad : IDisposable
         _transaction = store.BeginWrite();
         try
         {
-            if (_transaction.Trees[BTreeStore.Tree].Count > 0)
+            if (_transaction.Trees[BTreeStore.TreeId].Count > 0)
                 throw new InvalidOperationException("A bulk load requires an empty store, but this store has entries.");
-            _loader = new TreeBulkLoader(store.Pages, _transaction, BTreeStore.Tree);
+            _loader = new TreeBulkLoader(store.Pages, _transaction, BTreeStore.TreeId);
         }
         catch
         {
@@ -43,7 +43,7 @@ public sealed class BTreeBulkLoad : IDisposable
     /// <exception cref="StorageFullException">The disk is full, and the load has ended.</exception>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
         BTreeStore.CheckLimits(key, value);
         if (Count > 0 && key.SequenceCompareTo(_loader.LastKey) <= 0)
             throw new KeyOrderException(Count);
@@ -51,8 +51,8 @@ public sealed class BTreeBulkLoad : IDisposable
         try
         {
             if (isOverflow)
-                _transaction.WriteOverflow(value).Write(_reference);
-            _loader.Add(key, isOverflow ? _reference : value, isOverflow);
+                _transaction.WriteOverflow(value).Write(_overflowReference);
+            _loader.Add(key, isOverflow ? _overflowReference : value, isOverflow);
         }
         catch
         {
@@ -68,7 +68,7 @@ public sealed class BTreeBulkLoad : IDisposable
     /// </exception>
     public void Complete()
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
         try
         {
             _loader.Complete();
@@ -78,7 +78,7 @@ public sealed class BTreeBulkLoad : IDisposable
             Dispose();
             throw;
         }
-        _ended = true;
+        _hasEnded = true;
         _loader.Dispose();
         _store.Commit(_transaction);
         _store.Checkpoint();
@@ -87,9 +87,9 @@ public sealed class BTreeBulkLoad : IDisposable
     /// <summary>Discards the entries, unless the load was completed.</summary>
     public void Dispose()
     {
-        if (_ended)
+        if (_hasEnded)
             return;
-        _ended = true;
+        _hasEnded = true;
         _loader.Dispose();
         _store.Rollback(_transaction);
     }

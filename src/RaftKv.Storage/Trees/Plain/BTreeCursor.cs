@@ -29,7 +29,7 @@ public sealed class BTreeCursor
     {
         get
         {
-            NodePage page = Entry(out int index);
+            NodePage page = GetCurrentLeaf(out int index);
             int length = page.KeyLength(index);
             page.CopyKey(index, _file, ScratchBuffer.Reserve(ref _key, length));
             return _key.AsSpan(0, length);
@@ -41,7 +41,7 @@ public sealed class BTreeCursor
     {
         get
         {
-            NodePage page = Entry(out int index);
+            NodePage page = GetCurrentLeaf(out int index);
             ReadOnlySpan<byte> value = page.Value(index);
             return (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) == 0 ? value : ReadOverflow(value);
         }
@@ -50,7 +50,7 @@ public sealed class BTreeCursor
     /// <summary>The value as it is stored: when <paramref name="isOverflow"/>, it ends with a <see cref="OverflowReference"/>.</summary>
     internal ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
-        NodePage page = Entry(out int index);
+        NodePage page = GetCurrentLeaf(out int index);
         isOverflow = (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0;
         return page.Value(index);
     }
@@ -61,9 +61,9 @@ public sealed class BTreeCursor
         _reader.Pin();
         try
         {
-            bool found = _cursor.SeekAtLeast(key);
+            bool hasEntry = _cursor.SeekAtLeast(key);
             _cursor.PrefetchNext();
-            return EndMove(found);
+            return EndMove(hasEntry);
         }
         catch
         {
@@ -105,38 +105,38 @@ public sealed class BTreeCursor
     public bool MoveNext()
     {
         int version = _reader.PinVersion;
-        bool found = _cursor.MoveNext();
-        return _reader.PinVersion == version ? found : EndMove(found);
+        bool hasEntry = _cursor.MoveNext();
+        return _reader.PinVersion == version ? hasEntry : EndMove(hasEntry);
     }
 
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious()
     {
         int version = _reader.PinVersion;
-        bool found = _cursor.MovePrevious();
-        return _reader.PinVersion == version ? found : EndMove(found);
+        bool hasEntry = _cursor.MovePrevious();
+        return _reader.PinVersion == version ? hasEntry : EndMove(hasEntry);
     }
 
-    private NodePage Entry(out int index)
+    private NodePage GetCurrentLeaf(out int index)
     {
         if (_cursor.IsLeafPinned)
-            return _cursor.Entry(out index);
+            return _cursor.GetCurrentLeaf(out index);
         if (!_cursor.IsValid)
             throw new InvalidOperationException("The cursor is not positioned on an entry.");
         _reader.Pin();
-        NodePage page = _cursor.Entry(out index);
+        NodePage page = _cursor.GetCurrentLeaf(out index);
         _reader.UnpinExcept(page);
         return page;
     }
 
     // Ends the access of a move, and keeps the current entry's page pinned.
-    private bool EndMove(bool found)
+    private bool EndMove(bool hasEntry)
     {
-        if (found)
-            _reader.UnpinExcept(_cursor.Entry(out _));
+        if (hasEntry)
+            _reader.UnpinExcept(_cursor.GetCurrentLeaf(out _));
         else
             _reader.Unpin();
-        return found;
+        return hasEntry;
     }
 
     private ReadOnlySpan<byte> ReadOverflow(ReadOnlySpan<byte> reference)

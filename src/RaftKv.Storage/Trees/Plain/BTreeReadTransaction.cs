@@ -8,7 +8,7 @@ public sealed class BTreeReadTransaction : IDisposable
     private readonly TreeStore _store;
     private readonly PageReader _reader;
     private readonly TreeState _state;
-    private bool _ended;
+    private bool _hasEnded;
 
     internal BTreeReadTransaction(TreeStore store)
     {
@@ -23,12 +23,12 @@ public sealed class BTreeReadTransaction : IDisposable
     /// <returns>Whether the key exists.</returns>
     public bool TryGet(ReadOnlySpan<byte> key, Span<byte> destination, out int length)
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
         length = 0;
         _reader.Pin();
         try
         {
-            if (!TreeReader.TryGet(_reader, _state.Trees[BTreeStore.Tree].Root, key, out ReadOnlySpan<byte> value, out bool isOverflow))
+            if (!TreeReader.TryGet(_reader, _state.Trees[BTreeStore.TreeId].Root, key, out ReadOnlySpan<byte> value, out bool isOverflow))
                 return false;
             length = TreeValueReader.Length(value, isOverflow);
             if (length <= destination.Length)
@@ -44,16 +44,16 @@ public sealed class BTreeReadTransaction : IDisposable
     /// <summary>Creates a cursor. Call one of its seek methods first.</summary>
     public BTreeCursor Cursor()
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
-        return new BTreeCursor(_store.File, _reader, _state.Trees[BTreeStore.Tree].Root);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
+        return new BTreeCursor(_store.File, _reader, _state.Trees[BTreeStore.TreeId].Root);
     }
 
     /// <summary>Ends the transaction and its cursors.</summary>
     public void Dispose()
     {
-        if (_ended)
+        if (_hasEnded)
             return;
-        _ended = true;
+        _hasEnded = true;
         _store.EndRead(_reader);
     }
 }

@@ -12,7 +12,7 @@ public sealed class BTreeStore : IDisposable
     /// <summary>Name of the file in its directory.</summary>
     public const string FileName = "tree.db";
 
-    internal const int Tree = 0;
+    internal const int TreeId = 0;
 
     private const long ReserveBytesDefault = 4L << 20;
 
@@ -25,7 +25,7 @@ public sealed class BTreeStore : IDisposable
     public const int ValueBytesMax = 1 << 30;
 
     /// <summary>The number of entries.</summary>
-    public long Count => Trees.Current.Trees[Tree].Count;
+    public long Count => Trees.CurrentState.Trees[TreeId].Count;
 
     /// <summary>The number of bytes put since the last completed checkpoint began.</summary>
     public long BytesSinceCheckpoint => Trees.PendingReplayCost.Bytes;
@@ -79,9 +79,9 @@ public sealed class BTreeStore : IDisposable
         TreeTransaction transaction = Trees.BeginWrite();
         try
         {
-            bool more = Trees.Shrinker.Step(transaction, pagesMax);
+            bool hasMore = Trees.Shrinker.Step(transaction, pagesMax);
             Trees.Commit(transaction);
-            return more;
+            return hasMore;
         }
         catch
         {

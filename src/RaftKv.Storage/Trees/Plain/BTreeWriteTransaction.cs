@@ -8,8 +8,8 @@ public sealed class BTreeWriteTransaction : IDisposable
 {
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
-    private readonly byte[] _reference = new byte[OverflowReference.Bytes];
-    private bool _ended;
+    private readonly byte[] _overflowReference = new byte[OverflowReference.SizeBytes];
+    private bool _hasEnded;
 
     internal BTreeWriteTransaction(TreeStore store)
     {
@@ -25,29 +25,29 @@ public sealed class BTreeWriteTransaction : IDisposable
     /// <exception cref="StorageFullException">The disk has no space for a long key or a large value. Dispose the transaction.</exception>
     public bool Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
         BTreeStore.CheckLimits(key, value);
         _transaction.BeginChange(usesReserve: false);
         bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);
         if (isOverflow)
-            _transaction.WriteOverflow(value).Write(_reference);
+            _transaction.WriteOverflow(value).Write(_overflowReference);
         _transaction.WrittenBytes += key.Length + value.Length;
-        bool added = _store.Writer.Put(_transaction, BTreeStore.Tree, key, isOverflow ? _reference : value, isOverflow);
+        bool wasAdded = _store.Writer.Put(_transaction, BTreeStore.TreeId, key, isOverflow ? _overflowReference : value, isOverflow);
         _transaction.FreeValue(_store.Writer.LastRemovedValue);
         _transaction.EndChange();
-        return added;
+        return wasAdded;
     }
 
     /// <summary>Deletes a key.</summary>
     /// <returns>Whether the key existed.</returns>
     public bool Delete(ReadOnlySpan<byte> key)
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
         _transaction.BeginChange(usesReserve: true);
-        bool deleted = _store.Writer.Delete(_transaction, BTreeStore.Tree, key);
+        bool wasDeleted = _store.Writer.Delete(_transaction, BTreeStore.TreeId, key);
         _transaction.FreeValue(_store.Writer.LastRemovedValue);
         _transaction.EndChange();
-        return deleted;
+        return wasDeleted;
     }
 
     /// <summary>
@@ -59,28 +59,28 @@ public sealed class BTreeWriteTransaction : IDisposable
     /// <returns>The number of deleted keys.</returns>
     public long DeleteRange(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
         _transaction.BeginChange(usesReserve: true);
-        long deleted = _store.Writer.DeleteRange(_transaction, BTreeStore.Tree, from, to, isUnbounded: to.IsEmpty);
+        long deletedCount = _store.Writer.DeleteRange(_transaction, BTreeStore.TreeId, from, to, isUnbounded: to.IsEmpty);
         _transaction.EndChange();
-        return deleted;
+        return deletedCount;
     }
 
     /// <summary>Makes the changes visible to new readers. They become durable with the next checkpoint.</summary>
     /// <exception cref="InvalidOperationException">An earlier change failed. Nothing was committed; dispose the transaction.</exception>
     public void Commit()
     {
-        ObjectDisposedException.ThrowIf(_ended, this);
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
         _store.Commit(_transaction);
-        _ended = true;
+        _hasEnded = true;
     }
 
     /// <summary>Rolls back the changes, unless they were committed.</summary>
     public void Dispose()
     {
-        if (_ended)
+        if (_hasEnded)
             return;
-        _ended = true;
+        _hasEnded = true;
         _store.Rollback(_transaction);
     }
 }

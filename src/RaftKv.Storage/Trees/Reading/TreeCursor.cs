@@ -13,13 +13,13 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private const int DepthMax = 32;
     private const int PrefetchCellsMax = 32;
 
-    private readonly PagePointer[] _pages = new PagePointer[DepthMax];
-    private readonly int[] _indexes = new int[DepthMax];
+    private readonly PagePointer[] _pathPages = new PagePointer[DepthMax];
+    private readonly int[] _childIndexes = new int[DepthMax];
     private NodePage _leaf;
     private int _pinVersion = -1;
     private int _depth;
     private int _index;
-    private int _count;
+    private int _leafEntryCount;
     private bool _hasMoveFailed;      // the last move threw an exception
 
     /// <summary>Whether the addresses found for the current entry are still valid.</summary>
@@ -38,7 +38,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
 
     /// <summary>The current entry's page, and its slot there.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public NodePage Entry(out int index)
+    public NodePage GetCurrentLeaf(out int index)
     {
         index = _index;
         return _pinVersion == reader.PinVersion ? _leaf : Leaf();
@@ -57,7 +57,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         if (!Descend(key, SeekMode.Key))
             return false;
         PositionAt(_leaf.LowerBound(key, reader.File, out _));
-        return _index < _count || NextLeaf();
+        return _index < _leafEntryCount || MoveToNextLeaf();
     }
 
     /// <summary>Moves to the last entry whose key is not above <paramref name="key"/>.</summary>
@@ -65,26 +65,26 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     {
         if (!Descend(key, SeekMode.Key))
             return false;
-        PositionAt(_leaf.LowerBound(key, reader.File, out bool found));
-        return found || MovePrevious();
+        PositionAt(_leaf.LowerBound(key, reader.File, out bool isExactMatch));
+        return isExactMatch || MovePrevious();
     }
 
     public bool SeekFirst() => Descend(default, SeekMode.First) && PositionAt(0);
 
-    public bool SeekLast() => Descend(default, SeekMode.Last) && PositionAt(_count - 1);
+    public bool SeekLast() => Descend(default, SeekMode.Last) && PositionAt(_leafEntryCount - 1);
 
     public bool MoveNext()
     {
         if (!IsValid)
-            return MoveWhileInvalid();
-        return ++_index < _count || NextLeaf();
+            return HandleMoveFromInvalidPosition();
+        return ++_index < _leafEntryCount || MoveToNextLeaf();
     }
 
     public bool MovePrevious()
     {
         if (!IsValid)
-            return MoveWhileInvalid();
-        return --_index >= 0 || PreviousLeaf();
+            return HandleMoveFromInvalidPosition();
+        return --_index >= 0 || MoveToPreviousLeaf();
     }
 
     private enum SeekMode
@@ -108,9 +108,9 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         return IsValid = true;
     }
 
-    private bool ReachEnd() => _hasMoveFailed = false;
+    private bool CompleteMoveAtEnd() => _hasMoveFailed = false;
 
-    private bool MoveWhileInvalid()
+    private bool HandleMoveFromInvalidPosition()
         => _hasMoveFailed ? throw new InvalidOperationException("The last move of this cursor failed, so it has no position; seek again.") : false;
 
     private bool Descend(ReadOnlySpan<byte> key, SeekMode mode)
@@ -118,8 +118,8 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         BeginMove();
         _depth = 0;
         if (root.IsNone)
-            return ReachEnd();
-        _pages[0] = root;
+            return CompleteMoveAtEnd();
+        _pathPages[0] = root;
         DescendFrom(0, key, mode);
         return true;
     }
@@ -127,7 +127,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     // Descends from the page at a depth to a leaf, by key or along the first or last edge.
     private void DescendFrom(int depth, ReadOnlySpan<byte> key, SeekMode mode)
     {
-        NodePage page = reader.Get(_pages[depth]);
+        NodePage page = reader.Get(_pathPages[depth]);
         while (!page.IsLeaf)
         {
             Invariant.Check(depth + 1 < DepthMax);
@@ -137,8 +137,8 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
                 SeekMode.First => 0,
                 _ => page.Count - 1,
             };
-            _indexes[depth] = index;
-            _pages[++depth] = page.Child(index);
+            _childIndexes[depth] = index;
+            _pathPages[++depth] = page.Child(index);
             page = TreeReader.GetChild(reader, page, index);
         }
         _depth = depth;
@@ -148,35 +148,35 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private void SetLeaf(NodePage leaf)
     {
         _leaf = leaf;
-        _count = leaf.Count;
+        _leafEntryCount = leaf.Count;
         _pinVersion = reader.PinVersion;
     }
 
     private NodePage Leaf()
     {
         if (_pinVersion != reader.PinVersion)
-            SetLeaf(reader.Get(_pages[_depth]));
+            SetLeaf(reader.Get(_pathPages[_depth]));
         return _leaf;
     }
 
-    private bool NextLeaf()
+    private bool MoveToNextLeaf()
     {
         BeginMove();
         reader.Pin();
         for (int depth = _depth - 1; depth >= 0; depth--)
         {
-            NodePage page = reader.Get(_pages[depth]);
-            if (_indexes[depth] + 1 >= page.Count)
+            NodePage page = reader.Get(_pathPages[depth]);
+            if (_childIndexes[depth] + 1 >= page.Count)
                 continue;
-            int index = ++_indexes[depth];
-            _pages[depth + 1] = page.Child(index);
+            int index = ++_childIndexes[depth];
+            _pathPages[depth + 1] = page.Child(index);
             DescendFrom(depth + 1, default, SeekMode.First);
             if (depth == _depth - 1 && index + 1 < page.Count)
                 reader.Cache.Prefetch(page.Child(index + 1));
             PrefetchCells(0);
             return PositionAt(0);
         }
-        return ReachEnd();
+        return CompleteMoveAtEnd();
     }
 
     /// <summary>Prefetches the entries after the current entry.</summary>
@@ -187,27 +187,27 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         PrefetchCells(_index);
         if (_depth == 0)
             return;
-        NodePage parent = reader.Get(_pages[_depth - 1]);
-        int next = _indexes[_depth - 1] + 1;
-        if (next < parent.Count)
-            reader.Cache.Prefetch(parent.Child(next));
+        NodePage parent = reader.Get(_pathPages[_depth - 1]);
+        int nextChildIndex = _childIndexes[_depth - 1] + 1;
+        if (nextChildIndex < parent.Count)
+            reader.Cache.Prefetch(parent.Child(nextChildIndex));
     }
 
-    private void PrefetchCells(int from) => _leaf.PrefetchCells(from, Math.Min(_count, from + PrefetchCellsMax));
+    private void PrefetchCells(int from) => _leaf.PrefetchCells(from, Math.Min(_leafEntryCount, from + PrefetchCellsMax));
 
-    private bool PreviousLeaf()
+    private bool MoveToPreviousLeaf()
     {
         BeginMove();
         reader.Pin();
         for (int depth = _depth - 1; depth >= 0; depth--)
         {
-            if (_indexes[depth] == 0)
+            if (_childIndexes[depth] == 0)
                 continue;
-            NodePage page = reader.Get(_pages[depth]);
-            _pages[depth + 1] = page.Child(--_indexes[depth]);
+            NodePage page = reader.Get(_pathPages[depth]);
+            _pathPages[depth + 1] = page.Child(--_childIndexes[depth]);
             DescendFrom(depth + 1, default, SeekMode.Last);
-            return PositionAt(_count - 1);
+            return PositionAt(_leafEntryCount - 1);
         }
-        return ReachEnd();
+        return CompleteMoveAtEnd();
     }
 }

@@ -18,8 +18,8 @@ internal static class TreeReader
         if (root.IsNone)
             return false;
         NodePage page = FindLeaf(reader, root, key);
-        int index = page.LowerBound(key, reader.File, out bool found);
-        if (!found)
+        int index = page.LowerBound(key, reader.File, out bool isExactMatch);
+        if (!isExactMatch)
             return false;
         value = page.Value(index);
         isOverflow = (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0;

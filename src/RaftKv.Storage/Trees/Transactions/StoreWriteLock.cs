@@ -9,23 +9,23 @@ namespace RaftKv.Storage.Trees;
 internal sealed class StoreWriteLock
 {
     private readonly SemaphoreSlim _semaphore = new(1, 1);
-    private int _waiting;
-    private int _acquisitions;
+    private int _waiterCount;
+    private int _acquisitionCount;
 
     /// <summary>Acquires the lock. <see cref="Leave"/> releases it.</summary>
     public void Enter()
     {
-        Interlocked.Increment(ref _waiting);
+        Interlocked.Increment(ref _waiterCount);
         _semaphore.Wait();
-        Interlocked.Decrement(ref _waiting);
-        Volatile.Write(ref _acquisitions, _acquisitions + 1);
+        Interlocked.Decrement(ref _waiterCount);
+        Volatile.Write(ref _acquisitionCount, _acquisitionCount + 1);
     }
 
     public void Leave() => _semaphore.Release();
 
     /// <summary>Runs slices until the work is done. It holds the lock during each slice, and yields between them.</summary>
-    /// <param name="slice">Does a small amount of work, and returns whether more remains.</param>
-    public void RunInSlices(Func<bool> slice)
+    /// <param name="runSlice">Does a small amount of work, and returns whether more remains.</param>
+    public void RunInSlices(Func<bool> runSlice)
     {
         for (bool hasMore = true; hasMore;)
         {
@@ -33,7 +33,7 @@ internal sealed class StoreWriteLock
             Enter();
             try
             {
-                hasMore = slice();
+                hasMore = runSlice();
             }
             finally
             {
@@ -47,8 +47,8 @@ internal sealed class StoreWriteLock
     /// </summary>
     public void YieldToWaiter()
     {
-        int acquisitions = Volatile.Read(ref _acquisitions);
-        while (Volatile.Read(ref _waiting) > 0 && Volatile.Read(ref _acquisitions) == acquisitions)
+        int acquisitionCount = Volatile.Read(ref _acquisitionCount);
+        while (Volatile.Read(ref _waiterCount) > 0 && Volatile.Read(ref _acquisitionCount) == acquisitionCount)
             Thread.Yield();
     }
 }

@@ -7,30 +7,30 @@ internal sealed class TransactionPageLists
 {
     private const int RetainedCapacity = 64 << 10;
 
-    public List<uint> Created { get; } = [];
+    public List<uint> CreatedPages { get; } = [];
 
     /// <summary>New branches whose child pointers may predate the newest checkpoint.</summary>
     public List<uint> BranchesNeedingChecksums { get; } = [];
 
-    public List<uint> FreedDurable { get; } = [];
+    public List<uint> FreedDurablePages { get; } = [];
 
-    public List<uint> FreedVolatile { get; } = [];
+    public List<uint> FreedVolatilePages { get; } = [];
 
-    public List<uint> FreedShortLived { get; } = [];
+    public List<uint> FreedShortLivedPages { get; } = [];
 
-    public List<uint> FreedShortLivedDurable { get; } = [];
+    public List<uint> FreedShortLivedDurablePages { get; } = [];
 
     public List<ValueReference> FreedFragments { get; } = [];
 
     /// <summary>Clears the lists, and releases the memory that only a very large transaction needs.</summary>
     public void Clear()
     {
-        Clear(Created);
+        Clear(CreatedPages);
         Clear(BranchesNeedingChecksums);
-        Clear(FreedDurable);
-        Clear(FreedVolatile);
-        Clear(FreedShortLived);
-        Clear(FreedShortLivedDurable);
+        Clear(FreedDurablePages);
+        Clear(FreedVolatilePages);
+        Clear(FreedShortLivedPages);
+        Clear(FreedShortLivedDurablePages);
         Clear(FreedFragments);
     }
 

@@ -6,24 +6,24 @@ namespace RaftKv.Storage.Trees;
 /// One write transaction's changes: its roots, and the pages that it created and freed. They are invisible until <see cref="TreeStore.Commit"/>. A
 /// rollback frees the created pages.
 /// </summary>
-/// <param name="store">The store.</param>
+/// <param name="pageManager">The store.</param>
 /// <param name="baseState">The state that the transaction starts from.</param>
 /// <param name="pages">Reusable lists that no other transaction is using.</param>
-internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseState, TransactionPageLists pages)
+internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState baseState, TransactionPageLists pages)
 {
     private long _checkpointedPagesTouched;     // checkpointed pages that were replaced, or read for a put
     private bool _usesReserve;
     private bool _isChangeIncomplete;
 
     /// <summary>The transaction's number. Each page records the number of the transaction that created it.</summary>
-    public long Number { get; } = baseState.Transaction + 1;
+    public long Id { get; } = baseState.TransactionId + 1;
 
     public TreeRoot[] Trees { get; } = (TreeRoot[])baseState.Trees.Clone();
 
     /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
     public long[] MetaFields { get; } = (long[])baseState.MetaFields.Clone();
 
-    public List<uint> Created => pages.Created;
+    public List<uint> CreatedPages => pages.CreatedPages;
 
     /// <summary>
     /// New branches whose child pointers may predate the newest checkpoint, because they were rebuilt or copied from a checkpointed page. Copies of
@@ -32,24 +32,24 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
     public List<uint> BranchesNeedingChecksums => pages.BranchesNeedingChecksums;
 
     /// <summary>Freed pages that a checkpoint may contain.</summary>
-    public List<uint> FreedDurable => pages.FreedDurable;
+    public List<uint> FreedDurablePages => pages.FreedDurablePages;
 
     /// <summary>Freed pages that only readers can still reach.</summary>
-    public List<uint> FreedVolatile => pages.FreedVolatile;
+    public List<uint> FreedVolatilePages => pages.FreedVolatilePages;
 
     /// <summary>Freed pages that are younger than every long-running reader, and are in no checkpoint.</summary>
-    public List<uint> FreedShortLived => pages.FreedShortLived;
+    public List<uint> FreedShortLivedPages => pages.FreedShortLivedPages;
 
     /// <summary>Freed pages that are younger than every long-running reader, and that a checkpoint may contain.</summary>
-    public List<uint> FreedShortLivedDurable => pages.FreedShortLivedDurable;
+    public List<uint> FreedShortLivedDurablePages => pages.FreedShortLivedDurablePages;
 
-    /// <summary>The transaction that made the oldest of <see cref="FreedShortLived"/> and <see cref="FreedShortLivedDurable"/>.</summary>
-    public long OldestShortLivedPageTransaction { get; private set; } = long.MaxValue;
+    /// <summary>The transaction that made the oldest of <see cref="FreedShortLivedPages"/> and <see cref="FreedShortLivedDurablePages"/>.</summary>
+    public long OldestShortLivedPageTransactionId { get; private set; } = long.MaxValue;
 
     /// <summary>Freed values whose fragments the commit removes. They are freed while another tree is being changed.</summary>
     public List<ValueReference> FreedFragments => pages.FreedFragments;
 
-    public PageReader Reader => store.WriterPageReader;
+    public PageReader Reader => pageManager.WriterPageReader;
 
     /// <summary>Pages that hold large values, as of this transaction.</summary>
     public long OverflowPageCount
@@ -59,7 +59,7 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
     }
 
     /// <summary>Whether any cell refers to an overflow run or to fragments.</summary>
-    public bool HasOverflowData => OverflowPageCount > 0 || Trees[MetaPage.FragmentTree].Count > 0;
+    public bool HasOverflowData => OverflowPageCount > 0 || Trees[MetaPage.FragmentTreeId].Count > 0;
 
     /// <summary>Bytes of keys and values put, for the checkpoint schedule.</summary>
     public long WrittenBytes { get; set; }
@@ -105,14 +105,14 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
     public NodePage NewPage(out PagePointer pointer)
     {
         pointer = new PagePointer(TakePage(), 0);
-        return new NodePage(store.Cache.Create(pointer.Page, Reader.Slot));
+        return new NodePage(pageManager.Cache.Create(pointer.Page, Reader.Slot));
     }
 
     private uint TakePage()
     {
-        store.Space.EnsureSpace(1, _usesReserve);
-        uint page = store.FreeList.Take();
-        Created.Add(page);
+        pageManager.SpaceAllocator.EnsureSpace(1, _usesReserve);
+        uint page = pageManager.FreeList.TakePage();
+        CreatedPages.Add(page);
         return page;
     }
 
@@ -120,13 +120,13 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
     public PagePointer Replace(PagePointer pointer)
     {
         NodePage page = Reader.Get(pointer);
-        if (page.Transaction == Number)
+        if (page.TransactionId == Id)
         {
             MarkDirty(pointer);
             return pointer;
         }
         NewPage(out PagePointer replacement);
-        Free(pointer.Page, page.Transaction);
+        Free(pointer.Page, page.TransactionId);
         return replacement;
     }
 
@@ -136,33 +136,33 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
     /// <remarks>An uncached page is read directly into the copy's frame, because only old readers will need the original.</remarks>
     public NodePage MakeWritable(ref PagePointer pointer)
     {
-        byte* cached = store.Cache.Find(pointer.Page);
-        NodePage page = new(cached != null ? cached : store.Cache.Read(pointer, Reader.Slot));
-        if (page.Transaction == Number)
+        byte* cachedFrame = pageManager.Cache.Find(pointer.Page);
+        NodePage page = new(cachedFrame != null ? cachedFrame : pageManager.Cache.Read(pointer, Reader.Slot));
+        if (page.TransactionId == Id)
         {
-            if (cached == null)
-                store.Cache.PublishFrame(pointer.Page, page.Start);
+            if (cachedFrame == null)
+                pageManager.Cache.PublishFrame(pointer.Page, page.Start);
             return MarkDirty(pointer);
         }
-        uint old = pointer.Page;
-        long creatingTransaction = page.Transaction;
-        NodePage copy = cached != null ? Copy(page, out pointer) : Adopt(page, out pointer);
-        copy.Number = pointer.Page;
-        copy.Transaction = Number;
-        if (!copy.IsLeaf && creatingTransaction <= store.LatestCheckpointTransaction)
+        uint oldPageNumber = pointer.Page;
+        long creatingTransactionId = page.TransactionId;
+        NodePage copy = cachedFrame != null ? Copy(page, out pointer) : AdoptLoadedPage(page, out pointer);
+        copy.PageNumber = pointer.Page;
+        copy.TransactionId = Id;
+        if (!copy.IsLeaf && creatingTransactionId <= pageManager.LatestCheckpointTransactionId)
             BranchesNeedingChecksums.Add(pointer.Page);
-        Free(old, creatingTransaction);
+        Free(oldPageNumber, creatingTransactionId);
         return copy;
     }
 
     private NodePage Copy(NodePage page, out PagePointer pointer)
     {
         NodePage copy = NewPage(out pointer);
-        Buffer.MemoryCopy(page.Start, copy.Start, store.PageSizeBytes, store.PageSizeBytes);
+        Buffer.MemoryCopy(page.Start, copy.Start, pageManager.PageSizeBytes, pageManager.PageSizeBytes);
         return copy;
     }
 
-    private NodePage Adopt(NodePage loadedPage, out PagePointer pointer)
+    private NodePage AdoptLoadedPage(NodePage loadedPage, out PagePointer pointer)
     {
         try
         {
@@ -170,10 +170,10 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
         }
         catch
         {
-            store.Cache.FreeFrame(loadedPage.Start);
+            pageManager.Cache.FreeFrame(loadedPage.Start);
             throw;
         }
-        store.Cache.AdoptFrame(pointer.Page, loadedPage.Start);
+        pageManager.Cache.AdoptFrame(pointer.Page, loadedPage.Start);
         return loadedPage;
     }
 
@@ -183,56 +183,59 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
         NodePage page;
         do
             page = Reader.Get(pointer);
-        while (!store.Cache.TryMarkDirty(pointer.Page, page.Start, isWriterChange: true));
+        while (!pageManager.Cache.TryMarkDirty(pointer.Page, page.Start, isWriterChange: true));
         return page;
     }
 
     /// <summary>Spills pages if necessary. Call it only between changes, so that no half-changed page is written.</summary>
-    public void SpillIfNeeded() => store.SpillIfNeeded();
+    public void SpillIfNeeded() => pageManager.SpillIfNeeded();
 
-    /// <summary>Notes a leaf that was filled in order; see <see cref="PageManager.MarkFull"/>.</summary>
-    public void MarkFull(uint leaf) => store.MarkFull(leaf);
+    /// <summary>Notes a leaf that was filled in order; see <see cref="PageManager.MarkLeafFull"/>.</summary>
+    public void MarkLeafFull(uint leaf) => pageManager.MarkLeafFull(leaf);
 
     /// <summary>Frees a page.</summary>
     /// <param name="page">Its number.</param>
-    /// <param name="creatingTransaction">The transaction that made it.</param>
-    public void Free(uint page, long creatingTransaction)
+    /// <param name="creatingTransactionId">The transaction that made it.</param>
+    public void Free(uint page, long creatingTransactionId)
     {
-        bool isInCheckpoint = creatingTransaction <= store.LatestCheckpointTransaction;
+        bool isInCheckpoint = creatingTransactionId <= pageManager.LatestCheckpointTransactionId;
         _checkpointedPagesTouched += isInCheckpoint ? 1 : 0;
-        if (creatingTransaction - 1 > store.LongReaderSnapshot)
+        if (creatingTransactionId - 1 > pageManager.LongReaderSnapshot)
         {
-            (isInCheckpoint ? FreedShortLivedDurable : FreedShortLived).Add(page);
-            OldestShortLivedPageTransaction = Math.Min(OldestShortLivedPageTransaction, creatingTransaction);
+            (isInCheckpoint ? FreedShortLivedDurablePages : FreedShortLivedPages).Add(page);
+            OldestShortLivedPageTransactionId = Math.Min(OldestShortLivedPageTransactionId, creatingTransactionId);
             return;
         }
-        (isInCheckpoint ? FreedDurable : FreedVolatile).Add(page);
+        (isInCheckpoint ? FreedDurablePages : FreedVolatilePages).Add(page);
     }
 
     /// <summary>Records that a put read a page without changing it. A replay must read that page again.</summary>
     public void CountPageRead() => _checkpointedPagesTouched++;
 
     /// <summary>Frees a page without reading it. Its age is unknown, so it always waits for a checkpoint.</summary>
-    public void FreeWithoutReading(uint page) => FreedDurable.Add(page);
+    public void FreeWithoutReading(uint page) => FreedDurablePages.Add(page);
 
     /// <summary>Writes a large value to pages of its own. Nothing points to them yet, so a crash or a rollback loses nothing.</summary>
     public OverflowReference WriteOverflow(ReadOnlySpan<byte> value)
     {
-        var overflow = new OverflowReference(0, PageChecksum.Of(value), value.Length);
-        return WriteOverflow(overflow with { Page = store.Space.AllocateContiguous(overflow.PageCount(store.PageSizeBytes), _usesReserve) }, value);
+        var overflow = new OverflowReference(0, PageChecksum.Compute(value), value.Length);
+        return WriteOverflow(overflow with
+        {
+            Page = pageManager.SpaceAllocator.AllocateContiguous(overflow.PageCount(pageManager.PageSizeBytes), _usesReserve),
+        }, value);
     }
 
     /// <summary>Moves an overflow run to free space before a page. Returns false if there is no such space.</summary>
-    public bool TryMoveOverflow(ref OverflowReference overflow, uint before)
+    public bool TryMoveOverflow(ref OverflowReference overflow, uint beforePage)
     {
-        uint first = store.FreeList.TakeContiguousBefore(overflow.PageCount(store.PageSizeBytes), before);
-        if (first == 0)
+        uint firstPage = pageManager.FreeList.TakeContiguousBefore(overflow.PageCount(pageManager.PageSizeBytes), beforePage);
+        if (firstPage == 0)
             return false;
-        OverflowReference moved = overflow with { Page = first };
+        OverflowReference moved = overflow with { Page = firstPage };
         TrackOverflowPages(moved);
         var value = new byte[overflow.Length];
-        store.File.Read(overflow.Page, overflow.Checksum, value);
-        store.File.WriteOverflow(first, value);
+        pageManager.File.Read(overflow.Page, overflow.Checksum, value);
+        pageManager.File.WriteOverflow(firstPage, value);
         FreeOverflow(overflow);
         overflow = moved;
         return true;
@@ -241,18 +244,18 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
     private OverflowReference WriteOverflow(OverflowReference overflow, ReadOnlySpan<byte> value)
     {
         TrackOverflowPages(overflow);
-        store.File.WriteOverflow(overflow.Page, value);
+        pageManager.File.WriteOverflow(overflow.Page, value);
         return overflow;
     }
 
     private void TrackOverflowPages(OverflowReference overflow)
     {
-        uint first = overflow.Page;
-        uint pages = overflow.PageCount(store.PageSizeBytes);
-        for (uint page = first; page < first + pages; page++)
-            Created.Add(page);
-        OverflowPageCount += pages;
-        store.Spiller.AddOverflowPages(first, pages);
+        uint firstPage = overflow.Page;
+        uint pageCount = overflow.PageCount(pageManager.PageSizeBytes);
+        for (uint page = firstPage; page < firstPage + pageCount; page++)
+            CreatedPages.Add(page);
+        OverflowPageCount += pageCount;
+        pageManager.Spiller.AddOverflowPages(firstPage, pageCount);
     }
 
     /// <summary>Frees a long key's overflow run.</summary>
@@ -273,9 +276,9 @@ internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseSt
 
     private void FreeOverflow(OverflowReference overflow)
     {
-        uint end = overflow.Page + overflow.PageCount(store.PageSizeBytes);
-        for (uint page = overflow.Page; page < end; page++)
-            FreedDurable.Add(page);
-        OverflowPageCount -= end - overflow.Page;
+        uint endPage = overflow.Page + overflow.PageCount(pageManager.PageSizeBytes);
+        for (uint page = overflow.Page; page < endPage; page++)
+            FreedDurablePages.Add(page);
+        OverflowPageCount -= endPage - overflow.Page;
     }
 }

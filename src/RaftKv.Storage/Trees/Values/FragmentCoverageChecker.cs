@@ -7,23 +7,23 @@ namespace RaftKv.Storage.Trees;
 /// </remarks>
 internal sealed class FragmentCoverageChecker
 {
-    private ulong _balance;
+    private ulong _hashDifference;
 
     public long StoredBytes { get; private set; }
 
     public long ReferencedBytes { get; private set; }
 
-    public bool IsBalanced => _balance == 0 && StoredBytes == ReferencedBytes;
+    public bool FragmentsMatchReferences => _hashDifference == 0 && StoredBytes == ReferencedBytes;
 
     public void AddFragment(long position, int length)
     {
-        _balance += Hash(position + length) - Hash(position);
+        _hashDifference += Hash(position + length) - Hash(position);
         StoredBytes += length;
     }
 
     public void AddReference(long position, int length)
     {
-        _balance -= Hash(position + length) - Hash(position);
+        _hashDifference -= Hash(position + length) - Hash(position);
         ReferencedBytes += length;
     }
 

@@ -17,7 +17,7 @@ internal static class TreeValueReader
     public static void Copy(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> value, bool isOverflow, Span<byte> destination)
     {
         if (isOverflow)
-            Read(reader, trees[MetaPage.FragmentTree].Root, ValueReference.ReadFromEnd(value), destination);
+            Read(reader, trees[MetaPage.FragmentTreeId].Root, ValueReference.ReadFromEnd(value), destination);
         else
             value.CopyTo(destination);
     }
@@ -31,7 +31,7 @@ internal static class TreeValueReader
             : [];
         if (!value.IsCompressed)
         {
-            ReadStored(reader, fragmentRoot, value, firstFragment, destination[..value.StoredLength]);
+            ReadStoredBytes(reader, fragmentRoot, value, firstFragment, destination[..value.StoredLength]);
             return;
         }
         if (firstFragment.Length == value.StoredLength)
@@ -43,7 +43,7 @@ internal static class TreeValueReader
         try
         {
             Span<byte> block = buffer.AsSpan(0, value.StoredLength);
-            ReadStored(reader, fragmentRoot, value, firstFragment, block);
+            ReadStoredBytes(reader, fragmentRoot, value, firstFragment, block);
             Decompress(reader.File, fragmentRoot, value, block, destination);
         }
         finally
@@ -63,7 +63,7 @@ internal static class TreeValueReader
             $"the compressed value at {location} is not an LZ4 block of {value.Length} bytes");
     }
 
-    private static void ReadStored(
+    private static void ReadStoredBytes(
         PageReader reader, PagePointer fragmentRoot, ValueReference value, ReadOnlySpan<byte> firstFragment, Span<byte> destination)
     {
         if (!value.IsFragmented)
@@ -72,11 +72,11 @@ internal static class TreeValueReader
             return;
         }
         firstFragment.CopyTo(destination);
-        for (int copied = firstFragment.Length; copied < destination.Length;)
+        for (int copiedBytes = firstFragment.Length; copiedBytes < destination.Length;)
         {
-            ReadOnlySpan<byte> fragment = ValueFragmentTree.Get(reader, fragmentRoot, value, copied);
-            fragment.CopyTo(destination[copied..]);
-            copied += fragment.Length;
+            ReadOnlySpan<byte> fragment = ValueFragmentTree.Get(reader, fragmentRoot, value, copiedBytes);
+            fragment.CopyTo(destination[copiedBytes..]);
+            copiedBytes += fragment.Length;
         }
     }
 }

@@ -20,7 +20,7 @@ internal static class ValueFragmentTree
     public static long PositionOf(NodePage leaf, int index, PageFile file)
     {
         if (leaf.KeyLength(index) != KeyBytes)
-            throw file.ReportCorruption(leaf.Number, $"page {leaf.Number} has a fragment at slot {index} whose key is not a position");
+            throw file.ReportCorruption(leaf.PageNumber, $"page {leaf.PageNumber} has a fragment at slot {index} whose key is not a position");
         Span<byte> key = stackalloc byte[KeyBytes];
         leaf.CopyKey(index, file, key);
         return BinaryPrimitives.ReadInt64BigEndian(key);

@@ -13,8 +13,8 @@ internal sealed unsafe class BulkLoadPageBuffer(int level, int pageSizeBytes) : 
     private readonly byte* _buffer = (byte*)NativeMemory.Alloc((nuint)(BufferPages * pageSizeBytes));
     private readonly int _cellHeaderBytes = level == 0 ? NodePage.LeafCellHeaderBytes : 0;
     private int _count;
-    private int _used;
-    private int _bytes = NodePage.HeaderBytes;
+    private int _usedBufferBytes;
+    private int _usedPageBytes = NodePage.HeaderBytes;
 
     public ReadOnlySpan<TreeNodeEntry> Entries => _entries.AsSpan(0, _count);
 
@@ -31,29 +31,30 @@ internal sealed unsafe class BulkLoadPageBuffer(int level, int pageSizeBytes) : 
     public bool TryAdd(ReadOnlySpan<byte> key, ReadOnlySpan<byte> overflow, ReadOnlySpan<byte> payload, int lengthAndFlag)
     {
         int length = key.Length + overflow.Length + payload.Length;
-        if (_count == _entries.Length || _used + length > BufferPages * pageSizeBytes)
+        if (_count == _entries.Length || _usedBufferBytes + length > BufferPages * pageSizeBytes)
             return false;
-        byte* at = _buffer + _used;
-        key.CopyTo(new Span<byte>(at, key.Length));
-        overflow.CopyTo(new Span<byte>(at + key.Length, overflow.Length));
-        payload.CopyTo(new Span<byte>(at + key.Length + overflow.Length, payload.Length));
-        byte* overflowPointer = overflow.IsEmpty ? null : at + key.Length;
-        _entries[_count] = TreeNodeEntry.FromBytes(at, key.Length, overflowPointer, at + key.Length + overflow.Length, payload.Length, lengthAndFlag);
-        int bytes = _bytes + NodePage.SlotBytes + _cellHeaderBytes + length;
+        byte* destination = _buffer + _usedBufferBytes;
+        key.CopyTo(new Span<byte>(destination, key.Length));
+        overflow.CopyTo(new Span<byte>(destination + key.Length, overflow.Length));
+        payload.CopyTo(new Span<byte>(destination + key.Length + overflow.Length, payload.Length));
+        byte* overflowPointer = overflow.IsEmpty ? null : destination + key.Length;
+        _entries[_count] = TreeNodeEntry.FromBytes(
+            destination, key.Length, overflowPointer, destination + key.Length + overflow.Length, payload.Length, lengthAndFlag);
+        int bytes = _usedPageBytes + NodePage.SlotBytes + _cellHeaderBytes + length;
         // The common prefix is stored once, so the entries may fit even if their sum exceeds a page.
         if (bytes > pageSizeBytes && NodePageBuilder.Measure(_entries.AsSpan(0, _count + 1), level == 0) > pageSizeBytes)
             return false;
         _count++;
-        _used += length;
-        _bytes = bytes;
+        _usedBufferBytes += length;
+        _usedPageBytes = bytes;
         return true;
     }
 
     public void Clear()
     {
         _count = 0;
-        _used = 0;
-        _bytes = NodePage.HeaderBytes;
+        _usedBufferBytes = 0;
+        _usedPageBytes = NodePage.HeaderBytes;
     }
 
     public void Dispose() => NativeMemory.Free(_buffer);

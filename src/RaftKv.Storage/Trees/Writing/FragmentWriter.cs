@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Trees;
 internal sealed unsafe class FragmentWriter(
     int pageSizeBytes, TreeWriter writer, NodePageBuilder builder, TreeNodeSplitter splitter, TreeNodeMerger merger)
 {
-    private const int Tree = MetaPage.FragmentTree;
+    private const int TreeId = MetaPage.FragmentTreeId;
     public const int EntryOverheadBytes = NodePage.SlotBytes + NodePage.LeafCellHeaderBytes + ValueFragmentTree.KeyBytes;
 
     // A value is not cut to put less than this into a leaf, because every read of it would need another page.
@@ -19,36 +19,36 @@ internal sealed unsafe class FragmentWriter(
     private const int LeavesPerRepack = TreeNodeSplitter.PagesPerSplitMax + 1;
 
     private readonly TreePath _path = writer.Path;
-    private readonly int _leafBytes = pageSizeBytes - NodePage.HeaderBytes;
-    private byte[] _repacked = [];
+    private readonly int _leafCapacityBytes = pageSizeBytes - NodePage.HeaderBytes;
+    private byte[] _repackBuffer = [];
 
     /// <summary>Appends bytes after the last fragment, and returns their position.</summary>
     public long Append(TreeTransaction transaction, ReadOnlySpan<byte> bytes)
     {
         NodePage leaf = LastLeaf(transaction);
-        long start = leaf.Count == 0
+        long startPosition = leaf.Count == 0
             ? 0
             : ValueFragmentTree.PositionOf(leaf, leaf.Count - 1, _path.File) + leaf.Value(leaf.Count - 1).Length + ValueFragmentTree.GapBetweenValues;
-        for (int done = AppendFragment(leaf, start, bytes); done < bytes.Length;)
-            done += AppendFragment(LastLeaf(transaction), start + done, bytes[done..]);
-        return start;
+        for (int writtenBytes = AppendFragment(leaf, startPosition, bytes); writtenBytes < bytes.Length;)
+            writtenBytes += AppendFragment(LastLeaf(transaction), startPosition + writtenBytes, bytes[writtenBytes..]);
+        return startPosition;
     }
 
     /// <summary>Removes the fragments in a range of positions, which must begin and end with whole values.</summary>
-    public void Remove(TreeTransaction transaction, long start, long end)
+    public void Remove(TreeTransaction transaction, long startPosition, long endPosition)
     {
         Span<byte> key = stackalloc byte[ValueFragmentTree.KeyBytes];
         Span<byte> endKey = stackalloc byte[ValueFragmentTree.KeyBytes];
-        ValueFragmentTree.WriteKey(key, start);
-        ValueFragmentTree.WriteKey(endKey, end);
+        ValueFragmentTree.WriteKey(key, startPosition);
+        ValueFragmentTree.WriteKey(endKey, endPosition);
         transaction.Reader.Pin();
-        writer.DeleteRange(transaction, Tree, key, endKey, isUnbounded: false);
-        if (transaction.Trees[Tree].Root.IsNone)
+        writer.DeleteRange(transaction, TreeId, key, endKey, isUnbounded: false);
+        if (transaction.Trees[TreeId].Root.IsNone)
             return;
-        writer.FindLeaf(transaction, Tree, key);
+        writer.FindLeaf(transaction, TreeId, key);
         if (!TryRepack())
             return;
-        _path.Descend(transaction, Tree, key);
+        _path.Descend(transaction, TreeId, key);
         merger.RebalancePath();
     }
 
@@ -60,21 +60,21 @@ internal sealed unsafe class FragmentWriter(
     private NodePage LastLeaf(TreeTransaction transaction)
     {
         transaction.Reader.Pin();
-        return writer.FindLeaf(transaction, Tree, [byte.MaxValue]);
+        return writer.FindLeaf(transaction, TreeId, [byte.MaxValue]);
     }
 
     // Appends as many bytes as fit into the last leaf, or into a new leaf if that is full. Returns how many.
     private int AppendFragment(NodePage leaf, long position, ReadOnlySpan<byte> bytes)
     {
-        int freeBytes = _leafBytes - BytesOf(leaf);
+        int freeBytes = _leafCapacityBytes - BytesOf(leaf);
         bool isFull = !HasRoom(freeBytes, bytes.Length);
-        int length = Math.Min(bytes.Length, (isFull ? _leafBytes : freeBytes) - EntryOverheadBytes);
+        int length = Math.Min(bytes.Length, (isFull ? _leafCapacityBytes : freeBytes) - EntryOverheadBytes);
         byte* key = stackalloc byte[ValueFragmentTree.KeyBytes];
         ValueFragmentTree.WriteKey(new Span<byte>(key, ValueFragmentTree.KeyBytes), position);
-        _path.AdjustCounts(1);
-        fixed (byte* at = bytes)
+        _path.AdjustEntryCounts(1);
+        fixed (byte* bytesPointer = bytes)
         {
-            TreeNodeEntry entry = TreeNodeEntry.FromBytes(key, ValueFragmentTree.KeyBytes, null, at, length, length);
+            TreeNodeEntry entry = TreeNodeEntry.FromBytes(key, ValueFragmentTree.KeyBytes, null, bytesPointer, length, length);
             if (!isFull)
             {
                 splitter.Insert(_path.Depth, leaf.Count, [entry]);
@@ -92,24 +92,25 @@ internal sealed unsafe class FragmentWriter(
     {
         if (_path.Depth == 0 || _path.Page(_path.Depth - 1) is not { Count: >= LeavesPerRepack } parent)
             return false;
-        int first = Math.Clamp(_path.Index(_path.Depth - 1) - 1, 0, parent.Count - LeavesPerRepack);
+        int firstChildIndex = Math.Clamp(_path.Index(_path.Depth - 1) - 1, 0, parent.Count - LeavesPerRepack);
         Span<NodePage> leaves = stackalloc NodePage[LeavesPerRepack];
         (int bytes, int count) = (0, 0);
         for (int i = 0; i < leaves.Length; i++)
         {
-            leaves[i] = TreeReader.GetChild(_path.Transaction.Reader, parent, first + i);
+            leaves[i] = TreeReader.GetChild(_path.Transaction.Reader, parent, firstChildIndex + i);
             (bytes, count) = (bytes + BytesOf(leaves[i]), count + leaves[i].Count);
         }
         // Each new page loses some bytes at its end, to a new fragment's header or because a cut would be too short.
-        if (bytes > TreeNodeSplitter.PagesPerSplitMax * (_leafBytes - EntryOverheadBytes - SplitFragmentBytesMin))
+        if (bytes > TreeNodeSplitter.PagesPerSplitMax * (_leafCapacityBytes - EntryOverheadBytes - SplitFragmentBytesMin))
             return false;
         Span<int> splitPoints = stackalloc int[TreeNodeSplitter.PagesPerSplitMax + 1];
-        fixed (byte* buffer = ScratchBuffer.Reserve(ref _repacked, TreeNodeSplitter.PagesPerSplitMax * pageSizeBytes))
+        fixed (byte* buffer = ScratchBuffer.Reserve(ref _repackBuffer, TreeNodeSplitter.PagesPerSplitMax * pageSizeBytes))
         {
-            int pages = Refragment(leaves, buffer, splitPoints);
-            _path.AdjustCounts(splitPoints[pages] - count);
+            int pageCount = Refragment(leaves, buffer, splitPoints);
+            _path.AdjustEntryCounts(splitPoints[pageCount] - count);
             splitter.Distribute(
-                _path.Depth, first, LeavesPerRepack, builder.Entries.AsSpan(0, splitPoints[pages]), splitPoints[..(pages + 1)], fullPages: 0);
+                _path.Depth, firstChildIndex, LeavesPerRepack, builder.Entries.AsSpan(0, splitPoints[pageCount]), splitPoints[..(pageCount + 1)],
+                fullPages: 0);
         }
         return true;
     }
@@ -118,7 +119,7 @@ internal sealed unsafe class FragmentWriter(
     // The cuts are the first entry of each page, followed by the entry count.
     private int Refragment(ReadOnlySpan<NodePage> leaves, byte* buffer, Span<int> splitPoints)
     {
-        (int count, int pages, int freeBytes, long end) = (0, 0, 0, -1);
+        (int count, int pageCount, int freeBytes, long endPosition) = (0, 0, 0, -1);
         byte* key = null;
         foreach (NodePage leaf in leaves)
         {
@@ -127,29 +128,29 @@ internal sealed unsafe class FragmentWriter(
                 long position = ValueFragmentTree.PositionOf(leaf, i, _path.File);
                 for (ReadOnlySpan<byte> bytes = leaf.Value(i); !bytes.IsEmpty;)
                 {
-                    if (position != end || freeBytes == 0)
+                    if (position != endPosition || freeBytes == 0)
                     {
                         if (!HasRoom(freeBytes, bytes.Length))
-                            (splitPoints[pages++], freeBytes) = (count, _leafBytes);
+                            (splitPoints[pageCount++], freeBytes) = (count, _leafCapacityBytes);
                         key = buffer;
                         ValueFragmentTree.WriteKey(new Span<byte>(key, ValueFragmentTree.KeyBytes), position);
                         buffer += ValueFragmentTree.KeyBytes;
                         freeBytes -= EntryOverheadBytes;
                         count++;
                     }
-                    int copied = Math.Min(freeBytes, bytes.Length);
-                    bytes[..copied].CopyTo(new Span<byte>(buffer, copied));
-                    bytes = bytes[copied..];
-                    buffer += copied;
-                    freeBytes -= copied;
-                    end = position += copied;
+                    int bytesToCopy = Math.Min(freeBytes, bytes.Length);
+                    bytes[..bytesToCopy].CopyTo(new Span<byte>(buffer, bytesToCopy));
+                    bytes = bytes[bytesToCopy..];
+                    buffer += bytesToCopy;
+                    freeBytes -= bytesToCopy;
+                    endPosition = position += bytesToCopy;
                     int length = (int)(buffer - key) - ValueFragmentTree.KeyBytes;
                     builder.Entries[count - 1] = TreeNodeEntry.FromBytes(
                         key, ValueFragmentTree.KeyBytes, null, key + ValueFragmentTree.KeyBytes, length, length);
                 }
             }
         }
-        splitPoints[pages] = count;
-        return pages;
+        splitPoints[pageCount] = count;
+        return pageCount;
     }
 }

@@ -42,30 +42,30 @@ internal sealed unsafe class NodePageBuilder : IDisposable
     public static int Measure(ReadOnlySpan<TreeNodeEntry> entries, bool isLeaf)
     {
         int prefixLength = SharedPrefixLength(entries, isLeaf);
-        int cellHeader = isLeaf ? NodePage.LeafCellHeaderBytes : 0;
+        int cellHeaderBytes = isLeaf ? NodePage.LeafCellHeaderBytes : 0;
         int bytes = NodePage.HeaderBytes + prefixLength;
         for (int i = 0; i < entries.Length; i++)
-            bytes += NodePage.SlotBytes + cellHeader + StoredLength(entries[i], i, prefixLength, isLeaf) + entries[i].PayloadLength;
+            bytes += NodePage.SlotBytes + cellHeaderBytes + StoredLength(entries[i], i, prefixLength, isLeaf) + entries[i].PayloadLength;
         return bytes;
     }
 
     /// <summary>Writes the entries into <paramref name="page"/>, which may be the page they come from.</summary>
-    public void Build(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint number, int level, long transaction)
+    public void Build(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
     {
-        BuildInScratch(0, entries, number, level, transaction);
+        BuildInScratch(0, entries, pageNumber, level, transactionId);
         CopyFromScratch(0, page);
     }
 
     /// <summary>Writes the entries into a scratch page. Use it to rebuild several pages that exchange entries.</summary>
-    public NodePage BuildInScratch(int scratchPage, ReadOnlySpan<TreeNodeEntry> entries, uint number, int level, long transaction)
-        => Write(new NodePage(_scratch + scratchPage * _pageSizeBytes), entries, number, level, transaction);
+    public NodePage BuildInScratch(int scratchPage, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
+        => Write(new NodePage(_scratch + scratchPage * _pageSizeBytes), entries, pageNumber, level, transactionId);
 
     /// <summary>Writes the entries into a page that stores none of them.</summary>
-    public NodePage Write(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint number, int level, long transaction)
+    public NodePage Write(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
     {
         bool isLeaf = level == 0;
         int prefixLength = SharedPrefixLength(entries, isLeaf);
-        page.Initialize(number, isLeaf ? PageKind.Leaf : PageKind.Branch, level, transaction, _pageSizeBytes);
+        page.Initialize(pageNumber, isLeaf ? PageKind.Leaf : PageKind.Branch, level, transactionId, _pageSizeBytes);
         if (prefixLength > 0)
         {
             int offset = _pageSizeBytes - prefixLength;
@@ -127,18 +127,18 @@ internal sealed unsafe class NodePageBuilder : IDisposable
 
     private static int SharedPrefixLength(ReadOnlySpan<TreeNodeEntry> entries, bool isLeaf)
     {
-        int first = isLeaf ? 0 : 1;
-        if (entries.Length - first < 1)
+        int firstKeyIndex = isLeaf ? 0 : 1;
+        if (entries.Length - firstKeyIndex < 1)
             return 0;
-        int shared = TreeNodeEntry.CommonPrefixLength(entries[first], entries[^1]);
-        if (shared <= TreeLimits.LongKeyInlineBytesMin - NodePage.LongKeySuffixBytesMin)
-            return shared;
-        foreach (ref readonly TreeNodeEntry entry in entries[first..])
+        int sharedLength = TreeNodeEntry.CommonPrefixLength(entries[firstKeyIndex], entries[^1]);
+        if (sharedLength <= TreeLimits.LongKeyInlineBytesMin - NodePage.LongKeySuffixBytesMin)
+            return sharedLength;
+        foreach (ref readonly TreeNodeEntry entry in entries[firstKeyIndex..])
         {
             if (entry.IsLongKey)
-                shared = Math.Min(shared, entry.InlineLength - NodePage.LongKeySuffixBytesMin);
+                sharedLength = Math.Min(sharedLength, entry.InlineLength - NodePage.LongKeySuffixBytesMin);
         }
-        return shared;
+        return sharedLength;
     }
 
     public void Dispose() => NativeMemory.Free(_scratch);

@@ -16,38 +16,38 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
 
     private readonly TreeNodeEntry[] _entries = builder.Entries;
     private int[] _insertIndexes = [];
-    private TreeNodeEntry[] _merged = [];
+    private TreeNodeEntry[] _mergedEntries = [];
 
     /// <summary>
     /// Inserts the first entries into the path's leaf, where the first entry belongs, and into new leaves after it. Returns how many it inserted.
     /// </summary>
-    public int Put(ReadOnlySpan<TreeNodeEntry> added)
+    public int Put(ReadOnlySpan<TreeNodeEntry> newEntries)
     {
         NodePage leaf = path.Page(path.Depth);
-        int index = leaf.LowerBound(added[0].Suffix, path.File, out bool exists);
+        int index = leaf.LowerBound(newEntries[0].Suffix, path.File, out bool exists);
         Invariant.Check(!exists);
-        int count = CountBeforeNext(leaf, index, added);
+        int count = CountBeforeNextKey(leaf, index, newEntries);
         if (count >= BulkEntriesMin)
-            return PutInBulk(leaf, index, added[..count]);
-        if (index > 0 && added.Length >= BulkEntriesMin && Merge(leaf, added) is > 0 and int merged)
-            return merged;
-        UpdateSummaries(added[..1]);
-        splitter.Insert(path.Depth, index, added[..1]);
+            return PutInBulk(leaf, index, newEntries[..count]);
+        if (index > 0 && newEntries.Length >= BulkEntriesMin && Merge(leaf, newEntries) is > 0 and int mergedCount)
+            return mergedCount;
+        UpdateSummaries(newEntries[..1]);
+        splitter.Insert(path.Depth, index, newEntries[..1]);
         return 1;
     }
 
     // Counts the new entries that sort before the next existing entry, or before the next leaf.
-    private int CountBeforeNext(NodePage leaf, int index, ReadOnlySpan<TreeNodeEntry> added)
+    private int CountBeforeNextKey(NodePage leaf, int index, ReadOnlySpan<TreeNodeEntry> newEntries)
     {
-        ReadOnlySpan<byte> next = index < leaf.Count ? leaf.Key(index, path.File) : path.NextSeparator();
-        if (next.IsEmpty || added[^1].Suffix.SequenceCompareTo(next) < 0)
-            return added.Length;
+        ReadOnlySpan<byte> nextKey = index < leaf.Count ? leaf.Key(index, path.File) : path.NextSeparator();
+        if (nextKey.IsEmpty || newEntries[^1].Suffix.SequenceCompareTo(nextKey) < 0)
+            return newEntries.Length;
         int low = 1;
-        int high = added.Length - 1;
+        int high = newEntries.Length - 1;
         while (low < high)
         {
             int middle = (low + high) >>> 1;
-            if (added[middle].Suffix.SequenceCompareTo(next) < 0)
+            if (newEntries[middle].Suffix.SequenceCompareTo(nextKey) < 0)
                 low = middle + 1;
             else
                 high = middle;
@@ -55,7 +55,7 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         return low;
     }
 
-    private int PutInBulk(NodePage leaf, int index, ReadOnlySpan<TreeNodeEntry> added)
+    private int PutInBulk(NodePage leaf, int index, ReadOnlySpan<TreeNodeEntry> newEntries)
     {
         int existingCount = builder.CollectEntries(leaf, 0);
         // Park the entries after the insertion point at the end of the array.
@@ -64,67 +64,68 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         _entries.AsSpan(index, tailCount).CopyTo(tail);
         Span<int> splitPoints = stackalloc int[TreeNodeSplitter.PagesPerSplitMax + 1];
         splitPoints.Clear();
-        int pieces = tailCount > 0 ? TreeNodeSplitter.PagesPerSplitMax - 1 : TreeNodeSplitter.PagesPerSplitMax;
-        int end = Pack(index, added[..Math.Min(added.Length, _entries.Length - existingCount)], splitPoints[..(pieces + 1)], out int fullPages);
+        int pagesMax = tailCount > 0 ? TreeNodeSplitter.PagesPerSplitMax - 1 : TreeNodeSplitter.PagesPerSplitMax;
+        int end = PackIntoPages(
+            index, newEntries[..Math.Min(newEntries.Length, _entries.Length - existingCount)], splitPoints[..(pagesMax + 1)], out int fullPages);
         int count = end - index;
-        UpdateSummaries(added[..count]);
+        UpdateSummaries(newEntries[..count]);
         tail.CopyTo(_entries.AsSpan(end));
-        ReadOnlySpan<TreeNodeEntry> all = _entries.AsSpan(0, end + tailCount);
-        if (fullPages == 0 && NodePageBuilder.Measure(all, isLeaf: true) <= pageSizeBytes)
+        ReadOnlySpan<TreeNodeEntry> allEntries = _entries.AsSpan(0, end + tailCount);
+        if (fullPages == 0 && NodePageBuilder.Measure(allEntries, isLeaf: true) <= pageSizeBytes)
         {
-            builder.Build(leaf, all, leaf.Number, 0, path.Transaction.Number);
+            builder.Build(leaf, allEntries, leaf.PageNumber, 0, path.Transaction.Id);
             return count;
         }
-        pieces = fullPages + 1;
-        splitPoints[pieces] = end;
+        pagesMax = fullPages + 1;
+        splitPoints[pagesMax] = end;
         if (tailCount > 0)
-            splitPoints[++pieces] = all.Length;
-        splitter.Distribute(path.Depth, all, splitPoints[..(pieces + 1)], fullPages);
+            splitPoints[++pagesMax] = allEntries.Length;
+        splitter.Distribute(path.Depth, allEntries, splitPoints[..(pagesMax + 1)], fullPages);
         return count;
     }
 
     // Merges new entries into the leaf if they sort between its first and last key, and so share its prefix. Returns 0 if there are too few. It
     // merges at most one page of entries, so the result fits in three pages.
-    private int Merge(NodePage leaf, ReadOnlySpan<TreeNodeEntry> added)
+    private int Merge(NodePage leaf, ReadOnlySpan<TreeNodeEntry> newEntries)
     {
-        int count = FindInsertIndexes(leaf, added);
+        int count = FindInsertIndexes(leaf, newEntries);
         if (count < BulkEntriesMin)
             return 0;
-        if (_merged.Length == 0)
-            _merged = new TreeNodeEntry[_entries.Length];
+        if (_mergedEntries.Length == 0)
+            _mergedEntries = new TreeNodeEntry[_entries.Length];
         int length = 0;
-        for (int existing = 0, next = 0; existing < leaf.Count; existing++)
+        for (int existingIndex = 0, newEntryIndex = 0; existingIndex < leaf.Count; existingIndex++)
         {
             // Long keys limit a page's prefix, which this path does not handle.
-            if (leaf.IsLongKey(existing))
+            if (leaf.IsLongKey(existingIndex))
                 return 0;
-            while (next < count && _insertIndexes[next] == existing)
-                _merged[length++] = added[next++];
-            _merged[length++] = TreeNodeEntry.FromPage(leaf, existing);
+            while (newEntryIndex < count && _insertIndexes[newEntryIndex] == existingIndex)
+                _mergedEntries[length++] = newEntries[newEntryIndex++];
+            _mergedEntries[length++] = TreeNodeEntry.FromPage(leaf, existingIndex);
         }
         Span<int> splitPoints = stackalloc int[TreeNodeSplitter.PagesPerSplitMax + 1];
         splitPoints.Clear();
-        if (Pack(0, _merged.AsSpan(0, length), splitPoints, out int fullPages) < length)
+        if (PackIntoPages(0, _mergedEntries.AsSpan(0, length), splitPoints, out int fullPages) < length)
             return 0;
-        UpdateSummaries(added[..count]);
+        UpdateSummaries(newEntries[..count]);
         splitPoints[fullPages + 1] = length;
         if (fullPages == 0)
-            builder.Build(leaf, _entries.AsSpan(0, length), leaf.Number, 0, path.Transaction.Number);
+            builder.Build(leaf, _entries.AsSpan(0, length), leaf.PageNumber, 0, path.Transaction.Id);
         else
             splitter.Distribute(path.Depth, _entries.AsSpan(0, length), splitPoints[..(fullPages + 2)], fullPages: 0);
         return count;
     }
 
-    private int FindInsertIndexes(NodePage leaf, ReadOnlySpan<TreeNodeEntry> added)
+    private int FindInsertIndexes(NodePage leaf, ReadOnlySpan<TreeNodeEntry> newEntries)
     {
         if (_insertIndexes.Length == 0)
             _insertIndexes = new int[pageSizeBytes / NodePage.SlotBytes];
         int count = 0;
-        for (int bytes = NodePage.HeaderBytes; count < added.Length; count++)
+        for (int bytes = NodePage.HeaderBytes; count < newEntries.Length; count++)
         {
-            int insertIndex = leaf.LowerBound(added[count].Suffix, path.File, out bool exists);
+            int insertIndex = leaf.LowerBound(newEntries[count].Suffix, path.File, out bool exists);
             Invariant.Check(!exists);
-            bytes += SizeOf(added[count]) - leaf.PrefixLength;
+            bytes += SizeOf(newEntries[count]) - leaf.PrefixLength;
             if (insertIndex == leaf.Count || bytes > pageSizeBytes)
                 break;
             _insertIndexes[count] = insertIndex;
@@ -133,42 +134,43 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
     }
 
     // Appends entries until the allowed pages are full. Returns the end index, and reports the number of full pages and their split points.
-    private int Pack(int at, ReadOnlySpan<TreeNodeEntry> added, Span<int> splitPoints, out int fullPages)
+    private int PackIntoPages(int writeIndex, ReadOnlySpan<TreeNodeEntry> newEntries, Span<int> splitPoints, out int fullPages)
     {
         fullPages = 0;
-        int prefixMax = int.MaxValue;
+        int prefixBytesMax = int.MaxValue;
         int bytes = NodePage.HeaderBytes;
-        foreach (ref readonly TreeNodeEntry entry in _entries.AsSpan(0, at))
+        foreach (ref readonly TreeNodeEntry entry in _entries.AsSpan(0, writeIndex))
         {
             bytes += SizeOf(entry);
-            prefixMax = entry.IsLongKey ? LongKeyPrefixBytesMax : prefixMax;
+            prefixBytesMax = entry.IsLongKey ? LongKeyPrefixBytesMax : prefixBytesMax;
         }
-        foreach (ref readonly TreeNodeEntry entry in added)
+        foreach (ref readonly TreeNodeEntry entry in newEntries)
         {
-            int first = splitPoints[fullPages];
+            int firstIndexOnPage = splitPoints[fullPages];
             bytes += SizeOf(entry);
             // A page's common prefix is stored only once.
-            if (bytes > pageSizeBytes && at > first
-                && bytes - Math.Min(prefixMax, TreeNodeEntry.CommonPrefixLength(_entries[first], entry)) * (at - first) > pageSizeBytes)
+            if (bytes > pageSizeBytes && writeIndex > firstIndexOnPage
+                && bytes - Math.Min(prefixBytesMax,
+                    TreeNodeEntry.CommonPrefixLength(_entries[firstIndexOnPage], entry)) * (writeIndex - firstIndexOnPage) > pageSizeBytes)
             {
                 if (fullPages + 2 == splitPoints.Length)
-                    return at;
-                splitPoints[++fullPages] = at;
+                    return writeIndex;
+                splitPoints[++fullPages] = writeIndex;
                 bytes = NodePage.HeaderBytes + SizeOf(entry);
-                prefixMax = int.MaxValue;
+                prefixBytesMax = int.MaxValue;
             }
-            _entries[at++] = entry;
+            _entries[writeIndex++] = entry;
         }
-        return at;
+        return writeIndex;
     }
 
     private static int SizeOf(in TreeNodeEntry entry) =>
         NodePage.SlotBytes + NodePage.LeafCellHeaderBytes + entry.StoredKeyLength(0) + entry.PayloadLength;
 
-    private void UpdateSummaries(ReadOnlySpan<TreeNodeEntry> added)
+    private void UpdateSummaries(ReadOnlySpan<TreeNodeEntry> newEntries)
     {
-        path.AdjustCounts(added.Length);
-        foreach (ref readonly TreeNodeEntry entry in added)
+        path.AdjustEntryCounts(newEntries.Length);
+        foreach (ref readonly TreeNodeEntry entry in newEntries)
         {
             if ((entry.ValueLengthAndFlag & NodePage.OverflowFlag) != 0)
             {

@@ -9,9 +9,9 @@ namespace RaftKv.Storage.Trees;
 /// <remarks>It needs memory only for one page per level and for the write buffer, regardless of the load's size.</remarks>
 internal sealed unsafe class TreeBulkLoader : IDisposable
 {
-    private readonly PageManager _store;
+    private readonly PageManager _pageManager;
     private readonly TreeTransaction _transaction;
-    private readonly int _tree;
+    private readonly int _treeId;
     private readonly int _pageSizeBytes;
     private readonly NodePageBuilder _builder;
     private readonly List<BulkLoadPageBuffer> _levels = [];
@@ -23,15 +23,15 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
 
     private readonly record struct ClosedPage(PagePointer Page, long Summary, byte[] Key, byte[] KeyOverflow);
 
-    public TreeBulkLoader(PageManager store, TreeTransaction transaction, int tree)
+    public TreeBulkLoader(PageManager pageManager, TreeTransaction transaction, int treeId)
     {
-        Invariant.Check(transaction.Trees[tree].Root.IsNone);
-        _store = store;
+        Invariant.Check(transaction.Trees[treeId].Root.IsNone);
+        _pageManager = pageManager;
         _transaction = transaction;
-        _tree = tree;
-        _pageSizeBytes = store.PageSizeBytes;
+        _treeId = treeId;
+        _pageSizeBytes = pageManager.PageSizeBytes;
         _builder = new NodePageBuilder(_pageSizeBytes, 1);
-        _writeCoalescer = new PageWriteCoalescer(store.File);
+        _writeCoalescer = new PageWriteCoalescer(pageManager.File);
     }
 
     /// <summary>Entries added so far.</summary>
@@ -47,15 +47,15 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow, bool beginsLeaf = false)
     {
         Invariant.Check(Count == 0 || key.SequenceCompareTo(LastKey) > 0);
-        Span<byte> reference = stackalloc byte[OverflowReference.Bytes];
-        ReadOnlySpan<byte> inline = SplitLongKey(key, ref reference);
+        Span<byte> overflowReference = stackalloc byte[OverflowReference.SizeBytes];
+        ReadOnlySpan<byte> inlineKey = SplitLongKey(key, ref overflowReference);
         int lengthAndFlag = value.Length | (isOverflow ? NodePage.OverflowFlag : 0);
-        BulkLoadPageBuffer leaf = Level(0);
-        if ((beginsLeaf && Count > 0) || !leaf.TryAdd(inline, reference, value, lengthAndFlag))
+        BulkLoadPageBuffer leaf = GetLevelBuffer(0);
+        if ((beginsLeaf && Count > 0) || !leaf.TryAdd(inlineKey, overflowReference, value, lengthAndFlag))
         {
-            Close(0);
-            NextLeaf(key);
-            Invariant.Check(leaf.TryAdd(inline, reference, value, lengthAndFlag));
+            ClosePage(0);
+            StartNextLeaf(key);
+            Invariant.Check(leaf.TryAdd(inlineKey, overflowReference, value, lengthAndFlag));
         }
         key.CopyTo(_lastKey);
         _lastKeyLength = key.Length;
@@ -70,29 +70,29 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         PagePointer root = default;
         for (int level = 0; level < _levels.Count; level++)
         {
-            Close(level);
+            ClosePage(level);
             root = _lastClosed.Page;
             if (level + 1 < _levels.Count)
                 AddClosedPageToParent(level);
         }
         _writeCoalescer.Write();
-        _transaction.Trees[_tree] = new TreeRoot(root, Count);
+        _transaction.Trees[_treeId] = new TreeRoot(root, Count);
     }
 
     // Returns the inline part of a key, and writes any remainder to an overflow run. The reference is empty if there is no remainder.
-    private ReadOnlySpan<byte> SplitLongKey(ReadOnlySpan<byte> key, ref Span<byte> reference)
+    private ReadOnlySpan<byte> SplitLongKey(ReadOnlySpan<byte> key, ref Span<byte> overflowReference)
     {
         if (key.Length <= TreeLimits.InlineKeyBytesMax(_pageSizeBytes))
         {
-            reference = default;
+            overflowReference = default;
             return key;
         }
         int length = TreeLimits.LongKeyInlineBytes(_pageSizeBytes);
-        _transaction.WriteOverflow(key[length..]).Write(reference);
+        _transaction.WriteOverflow(key[length..]).Write(overflowReference);
         return key[..length];
     }
 
-    private BulkLoadPageBuffer Level(int level)
+    private BulkLoadPageBuffer GetLevelBuffer(int level)
     {
         while (_levels.Count <= level)
             _levels.Add(new BulkLoadPageBuffer(_levels.Count, _pageSizeBytes));
@@ -100,50 +100,50 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     }
 
     // Adds the closed leaf to its branch, and computes the shortest separator for the next leaf.
-    private void NextLeaf(ReadOnlySpan<byte> key)
+    private void StartNextLeaf(ReadOnlySpan<byte> key)
     {
         AddClosedPageToParent(0);
-        Span<byte> reference = stackalloc byte[OverflowReference.Bytes];
+        Span<byte> overflowReference = stackalloc byte[OverflowReference.SizeBytes];
         // As in TreeNodeSplitter, a shortened key could fall inside the last fragment of the closed leaf.
-        ReadOnlySpan<byte> separator = _tree == MetaPage.FragmentTree ? key : key[..(key.CommonPrefixLength(LastKey) + 1)];
-        ReadOnlySpan<byte> inline = SplitLongKey(separator, ref reference);
-        _leafSeparator = (inline.ToArray(), reference.ToArray());
+        ReadOnlySpan<byte> separator = _treeId == MetaPage.FragmentTreeId ? key : key[..(key.CommonPrefixLength(LastKey) + 1)];
+        ReadOnlySpan<byte> inlineKey = SplitLongKey(separator, ref overflowReference);
+        _leafSeparator = (inlineKey.ToArray(), overflowReference.ToArray());
     }
 
     private void AddClosedPageToParent(int level)
     {
-        ClosedPage added = _lastClosed;
+        ClosedPage closedPage = _lastClosed;
         byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
-        NodePageBuilder.WriteChild(payload, added.Page, added.Summary);
+        NodePageBuilder.WriteChild(payload, closedPage.Page, closedPage.Summary);
         var child = new ReadOnlySpan<byte>(payload, NodePage.BranchCellHeaderBytes);
-        BulkLoadPageBuffer branch = Level(level + 1);
-        if (branch.TryAdd(added.Key, added.KeyOverflow, child, 0))
+        BulkLoadPageBuffer branch = GetLevelBuffer(level + 1);
+        if (branch.TryAdd(closedPage.Key, closedPage.KeyOverflow, child, 0))
             return;
-        Close(level + 1);
+        ClosePage(level + 1);
         AddClosedPageToParent(level + 1);
-        Invariant.Check(branch.TryAdd(added.Key, added.KeyOverflow, child, 0));
+        Invariant.Check(branch.TryAdd(closedPage.Key, closedPage.KeyOverflow, child, 0));
     }
 
-    private void Close(int level)
+    private void ClosePage(int level)
     {
         BulkLoadPageBuffer openPage = _levels[level];
-        _store.Space.EnsureSpace(1, fromReserve: false);
-        uint page = _store.FreeList.Take();
-        _transaction.Created.Add(page);
-        NodePage staged = _writeCoalescer.Stage(page);
-        _builder.Build(staged, openPage.Entries, page, level, _transaction.Number);
-        var pointer = new PagePointer(page, PageChecksum.Of(new ReadOnlySpan<byte>(staged.Start, _pageSizeBytes)));
+        _pageManager.SpaceAllocator.EnsureSpace(1, fromReserve: false);
+        uint page = _pageManager.FreeList.TakePage();
+        _transaction.CreatedPages.Add(page);
+        NodePage stagedPage = _writeCoalescer.Stage(page);
+        _builder.Build(stagedPage, openPage.Entries, page, level, _transaction.Id);
+        var pointer = new PagePointer(page, PageChecksum.Compute(new ReadOnlySpan<byte>(stagedPage.Start, _pageSizeBytes)));
         (byte[] key, byte[] overflow) = level == 0 ? _leafSeparator : KeyOf(openPage.First);
-        _lastClosed = new ClosedPage(pointer, staged.Summarize(), key, overflow);
+        _lastClosed = new ClosedPage(pointer, stagedPage.ComputeSubtreeSummary(), key, overflow);
         openPage.Clear();
     }
 
     private static (byte[] Key, byte[] Run) KeyOf(in TreeNodeEntry entry)
     {
-        var stored = new byte[entry.StoredKeyLength(0)];
-        fixed (byte* at = stored)
-            entry.CopyStoredKey(0, at);
-        return (stored[..entry.InlineLength], stored[entry.InlineLength..]);
+        var storedKey = new byte[entry.StoredKeyLength(0)];
+        fixed (byte* keyPointer = storedKey)
+            entry.CopyStoredKey(0, keyPointer);
+        return (storedKey[..entry.InlineLength], storedKey[entry.InlineLength..]);
     }
 
     public void Dispose()

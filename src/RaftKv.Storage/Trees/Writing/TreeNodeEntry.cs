@@ -57,7 +57,7 @@ internal readonly unsafe struct TreeNodeEntry
                 page.Start + page.PrefixOffset, prefixLength, suffix, suffixLength, overflow, cell, NodePage.BranchCellHeaderBytes, 0);
         }
         int lengthAndFlag = page.ValueLengthAndFlag(index);
-        byte* value = suffix + suffixLength + (overflow == null ? 0 : OverflowReference.Bytes);
+        byte* value = suffix + suffixLength + (overflow == null ? 0 : OverflowReference.SizeBytes);
         return new TreeNodeEntry(page.Start
             + page.PrefixOffset, page.PrefixLength, suffix, suffixLength, overflow, value, lengthAndFlag & ~NodePage.OverflowFlag, lengthAndFlag);
     }
@@ -70,54 +70,57 @@ internal readonly unsafe struct TreeNodeEntry
     public TreeNodeEntry WithKey(in TreeNodeEntry key)
         => new(key._prefix, key._prefixLength, key._suffix, key._suffixLength, key._overflow, _payload, PayloadLength, ValueLengthAndFlag);
 
-    /// <summary>Bytes that the key takes in the cell of a page whose prefix has <paramref name="prefix"/> bytes.</summary>
-    public int StoredKeyLength(int prefix) => InlineLength - prefix + (IsLongKey ? OverflowReference.Bytes : 0);
+    /// <summary>Bytes that the key takes in the cell of a page whose prefix has <paramref name="prefixLength"/> bytes.</summary>
+    public int StoredKeyLength(int prefixLength) => InlineLength - prefixLength + (IsLongKey ? OverflowReference.SizeBytes : 0);
 
     /// <summary>Copies the first bytes of the key.</summary>
     public void CopyKey(byte* destination, int length)
     {
-        int fromPrefix = Math.Min(length, _prefixLength);
-        Buffer.MemoryCopy(_prefix, destination, fromPrefix, fromPrefix);
-        Buffer.MemoryCopy(_suffix, destination + fromPrefix, length - fromPrefix, length - fromPrefix);
+        int bytesFromPrefix = Math.Min(length, _prefixLength);
+        Buffer.MemoryCopy(_prefix, destination, bytesFromPrefix, bytesFromPrefix);
+        Buffer.MemoryCopy(_suffix, destination + bytesFromPrefix, length - bytesFromPrefix, length - bytesFromPrefix);
     }
 
-    /// <summary>Copies the key's inline bytes from offset <paramref name="skip"/>, and its run reference.</summary>
+    /// <summary>Copies the key's inline bytes from offset <paramref name="bytesToSkip"/>, and its run reference.</summary>
     /// <returns>
     /// The key bytes. The span points to the source if possible, because reading bytes that were just written in pieces stalls the CPU.
     /// </returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public ReadOnlySpan<byte> CopyStoredKey(int skip, byte* destination)
+    public ReadOnlySpan<byte> CopyStoredKey(int bytesToSkip, byte* destination)
     {
-        if (skip < _prefixLength || IsLongKey)
+        if (bytesToSkip < _prefixLength || IsLongKey)
         {
-            CopyStoredParts(skip, destination);
-            return new ReadOnlySpan<byte>(destination, InlineLength - skip);
+            CopyStoredParts(bytesToSkip, destination);
+            return new ReadOnlySpan<byte>(destination, InlineLength - bytesToSkip);
         }
-        SmallMemoryCopier.Copy(_suffix + skip - _prefixLength, destination, InlineLength - skip);
-        return new ReadOnlySpan<byte>(_suffix + skip - _prefixLength, InlineLength - skip);
+        SmallMemoryCopier.Copy(_suffix + bytesToSkip - _prefixLength, destination, InlineLength - bytesToSkip);
+        return new ReadOnlySpan<byte>(_suffix + bytesToSkip - _prefixLength, InlineLength - bytesToSkip);
     }
 
     /// <summary>Copies the payload.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void CopyPayload(byte* destination) => SmallMemoryCopier.Copy(_payload, destination, PayloadLength);
 
-    private void CopyStoredParts(int skip, byte* destination)
+    private void CopyStoredParts(int bytesToSkip, byte* destination)
     {
-        int fromPrefix = Math.Max(0, _prefixLength - skip);
-        int suffixSkip = Math.Max(0, skip - _prefixLength);
-        Buffer.MemoryCopy(_prefix + skip, destination, fromPrefix, fromPrefix);
-        Buffer.MemoryCopy(_suffix + suffixSkip, destination + fromPrefix, _suffixLength - suffixSkip, _suffixLength - suffixSkip);
+        int bytesFromPrefix = Math.Max(0, _prefixLength - bytesToSkip);
+        int suffixBytesToSkip = Math.Max(0, bytesToSkip - _prefixLength);
+        Buffer.MemoryCopy(_prefix + bytesToSkip, destination, bytesFromPrefix, bytesFromPrefix);
+        Buffer.MemoryCopy(
+            _suffix + suffixBytesToSkip, destination + bytesFromPrefix, _suffixLength - suffixBytesToSkip, _suffixLength - suffixBytesToSkip);
         if (IsLongKey)
-            Buffer.MemoryCopy(_overflow, destination + InlineLength - skip, OverflowReference.Bytes, OverflowReference.Bytes);
+            Buffer.MemoryCopy(_overflow, destination + InlineLength - bytesToSkip, OverflowReference.SizeBytes, OverflowReference.SizeBytes);
     }
 
     /// <summary>The whole key, read from its run when it is long.</summary>
     public byte[] CopyWholeKey(PageFile file)
     {
-        OverflowReference overflow = IsLongKey ? OverflowReference.ReadFromEnd(new ReadOnlySpan<byte>(_overflow, OverflowReference.Bytes)) : default;
+        OverflowReference overflow = IsLongKey
+            ? OverflowReference.ReadFromEnd(new ReadOnlySpan<byte>(_overflow, OverflowReference.SizeBytes))
+            : default;
         var key = new byte[InlineLength + overflow.Length];
-        fixed (byte* at = key)
-            CopyKey(at, InlineLength);
+        fixed (byte* keyPointer = key)
+            CopyKey(keyPointer, InlineLength);
         if (IsLongKey)
             file.ReadOverflow(overflow, key.AsSpan(InlineLength));
         return key;
@@ -130,13 +133,13 @@ internal readonly unsafe struct TreeNodeEntry
     {
         if ((left._prefixLength | right._prefixLength) == 0)
             return left.Suffix.CommonPrefixLength(right.Suffix);
-        int shared = Math.Min(left.InlineLength, right.InlineLength);
-        int start = left._prefix == right._prefix ? Math.Min(shared, Math.Min(left._prefixLength, right._prefixLength)) : 0;
-        for (int i = start; i < shared; i++)
+        int shorterLength = Math.Min(left.InlineLength, right.InlineLength);
+        int start = left._prefix == right._prefix ? Math.Min(shorterLength, Math.Min(left._prefixLength, right._prefixLength)) : 0;
+        for (int i = start; i < shorterLength; i++)
         {
             if (left.KeyByte(i) != right.KeyByte(i))
                 return i;
         }
-        return shared;
+        return shorterLength;
     }
 }

@@ -34,7 +34,7 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
         int index = path.Index(depth - 1);
         if (page.Count > 0)
             return page.UsedBytes(pageSizeBytes) < pageSizeBytes / 2 && TryMerge(page, parent, index);
-        path.Transaction.Free(page.Number, page.Transaction);
+        path.Transaction.Free(page.PageNumber, page.TransactionId);
         RemoveChild(path.Transaction, parent, index);
         return true;
     }
@@ -56,12 +56,12 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
         NodePage page = path.Transaction.Reader.Get(path.Root.Root);
         while (page.Count == 0 || (!page.IsLeaf && page.Count == 1))
         {
-            PagePointer next = page.Count == 0 ? PagePointer.None : page.Child(0);
-            path.Transaction.Free(page.Number, page.Transaction);
-            path.Root = path.Root with { Root = next };
-            if (next.IsNone)
+            PagePointer newRoot = page.Count == 0 ? PagePointer.None : page.Child(0);
+            path.Transaction.Free(page.PageNumber, page.TransactionId);
+            path.Root = path.Root with { Root = newRoot };
+            if (newRoot.IsNone)
                 return;
-            page = path.Transaction.Reader.Get(next);
+            page = path.Transaction.Reader.Get(newRoot);
         }
     }
 
@@ -75,19 +75,19 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
         NodePage neighbour = path.Transaction.Reader.Get(parent.Child(neighbourIndex));
         int leftIndex = Math.Min(index, neighbourIndex);
         (NodePage left, NodePage right) = leftIndex == index ? (page, neighbour) : (neighbour, page);
-        int middle = builder.CollectEntries(left, 0);
-        int count = builder.CollectEntries(right, middle);
+        int leftEntryCount = builder.CollectEntries(left, 0);
+        int count = builder.CollectEntries(right, leftEntryCount);
         if (!page.IsLeaf)
-            _entries[middle] = _entries[middle].WithKey(TreeNodeEntry.FromPage(parent, leftIndex + 1));
+            _entries[leftEntryCount] = _entries[leftEntryCount].WithKey(TreeNodeEntry.FromPage(parent, leftIndex + 1));
         var entries = new ReadOnlySpan<TreeNodeEntry>(_entries, 0, count);
         if (NodePageBuilder.Measure(entries, page.IsLeaf) > pageSizeBytes - pageSizeBytes / 8)
             return false;
-        builder.Build(page, entries, page.Number, page.Level, path.Transaction.Number);
+        builder.Build(page, entries, page.PageNumber, page.Level, path.Transaction.Id);
         if (!page.IsLeaf)
-            path.Transaction.BranchesNeedingChecksums.Add(page.Number);
-        path.Transaction.Free(neighbour.Number, neighbour.Transaction);
-        parent.SetChild(leftIndex, new PagePointer(page.Number, 0));
-        parent.SetSummary(leftIndex, page.Summarize());
+            path.Transaction.BranchesNeedingChecksums.Add(page.PageNumber);
+        path.Transaction.Free(neighbour.PageNumber, neighbour.TransactionId);
+        parent.SetChild(leftIndex, new PagePointer(page.PageNumber, 0));
+        parent.SetSubtreeSummary(leftIndex, page.ComputeSubtreeSummary());
         if (page.IsLeaf)
             path.Transaction.FreeKeyOverflow(parent, leftIndex + 1);
         parent.Remove(leftIndex + 1);

@@ -17,46 +17,46 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
     /// <summary>Deletes the keys from an inclusive start to an exclusive end, or to the last key if the range is open.</summary>
     /// <returns>The number of deleted keys.</returns>
     public long Delete(
-        TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isUnbounded, bool keepsOverflowPages)
+        TreeTransaction transaction, int treeId, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isUnbounded, bool keepsOverflowPages)
     {
         _transaction = transaction;
         _keepsOverflowPages = keepsOverflowPages;
-        TreeRoot originalRoot = transaction.Trees[tree];
+        TreeRoot originalRoot = transaction.Trees[treeId];
         if (originalRoot.Root.IsNone)
             return 0;
         transaction.Reader.Pin();
         PagePointer pointer = originalRoot.Root;
         Remove(ref pointer, new Bounds(from, false, to, isUnbounded));
-        ref TreeRoot root = ref transaction.Trees[tree];
+        ref TreeRoot root = ref transaction.Trees[treeId];
         NodePage page = transaction.Reader.Get(pointer);
         root = new TreeRoot(pointer, page.EntryCount());
         if (page.Count == 0)
         {
-            transaction.Free(pointer.Page, page.Transaction);
+            transaction.Free(pointer.Page, page.TransactionId);
             root = default;
         }
         for (int round = 0; round < RebalanceRounds && !root.Root.IsNone; round++)
         {
-            path.Descend(transaction, tree, from);
+            path.Descend(transaction, treeId, from);
             merger.RebalancePath();
             if (isUnbounded || root.Root.IsNone)
                 continue;
-            path.Descend(transaction, tree, to);
+            path.Descend(transaction, treeId, to);
             merger.RebalancePath();
         }
         return originalRoot.Count - root.Count;
     }
 
     // The bounds of the range within a page. An open bound means that the range continues in the sibling.
-    private readonly ref struct Bounds(ReadOnlySpan<byte> from, bool isOpenLeft, ReadOnlySpan<byte> to, bool isOpenRight)
+    private readonly ref struct Bounds(ReadOnlySpan<byte> from, bool isUnboundedLeft, ReadOnlySpan<byte> to, bool isUnboundedRight)
     {
         public ReadOnlySpan<byte> From { get; } = from;
 
-        public bool IsOpenLeft => isOpenLeft;
+        public bool IsUnboundedLeft => isUnboundedLeft;
 
         public ReadOnlySpan<byte> To { get; } = to;
 
-        public bool IsOpenRight => isOpenRight;
+        public bool IsUnboundedRight => isUnboundedRight;
     }
 
     // Removes the range from a subtree, and leaves its root page writable and possibly empty. No page address is kept across a pin.
@@ -66,22 +66,22 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
         PageFile file = _transaction.Reader.File;
         if (page.IsLeaf)
         {
-            RemoveEntries(page, bounds.IsOpenLeft ? 0 : page.LowerBound(bounds.From, file, out _),
-                bounds.IsOpenRight ? page.Count : page.LowerBound(bounds.To, file, out _));
+            RemoveEntries(page, bounds.IsUnboundedLeft ? 0 : page.LowerBound(bounds.From, file, out _),
+                bounds.IsUnboundedRight ? page.Count : page.LowerBound(bounds.To, file, out _));
             return;
         }
-        int first = bounds.IsOpenLeft ? -1 : page.FindChild(bounds.From, file);
-        int last = bounds.IsOpenRight ? page.Count : page.FindChild(bounds.To, file);
-        if (first == last)
+        int firstChildIndex = bounds.IsUnboundedLeft ? -1 : page.FindChild(bounds.From, file);
+        int lastChildIndex = bounds.IsUnboundedRight ? page.Count : page.FindChild(bounds.To, file);
+        if (firstChildIndex == lastChildIndex)
         {
-            RemoveFromChild(pointer, first, bounds);
+            RemoveFromChild(pointer, firstChildIndex, bounds);
             return;
         }
-        DropChildren(pointer, first + 1, last);
-        if (!bounds.IsOpenRight)
-            RemoveFromChild(pointer, first + 1, new Bounds(bounds.From, true, bounds.To, false));
-        if (!bounds.IsOpenLeft)
-            RemoveFromChild(pointer, first, new Bounds(bounds.From, false, bounds.To, true));
+        DropChildren(pointer, firstChildIndex + 1, lastChildIndex);
+        if (!bounds.IsUnboundedRight)
+            RemoveFromChild(pointer, firstChildIndex + 1, new Bounds(bounds.From, true, bounds.To, false));
+        if (!bounds.IsUnboundedLeft)
+            RemoveFromChild(pointer, firstChildIndex, new Bounds(bounds.From, false, bounds.To, true));
     }
 
     private void RemoveFromChild(PagePointer branch, int index, Bounds bounds)
@@ -91,10 +91,10 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
         NodePage page = _transaction.Reader.Get(branch);
         NodePage childPage = _transaction.Reader.Get(child);
         page.SetChild(index, child);
-        page.SetSummary(index, childPage.Summarize());
+        page.SetSubtreeSummary(index, childPage.ComputeSubtreeSummary());
         if (childPage.Count > 0)
             return;
-        _transaction.Free(child.Page, childPage.Transaction);
+        _transaction.Free(child.Page, childPage.TransactionId);
         TreeNodeMerger.RemoveChild(_transaction, page, index);
     }
 
@@ -104,25 +104,25 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
             FreeOverflowData(leaf, i);
         int count = builder.CollectEntries(leaf, 0);
         builder.Entries.AsSpan(to, count - to).CopyTo(builder.Entries.AsSpan(from));
-        int remaining = count - Math.Max(0, to - from);
-        builder.Build(leaf, builder.Entries.AsSpan(0, remaining), leaf.Number, 0, _transaction.Number);
+        int remainingCount = count - Math.Max(0, to - from);
+        builder.Build(leaf, builder.Entries.AsSpan(0, remainingCount), leaf.PageNumber, 0, _transaction.Id);
     }
 
     private void DropChildren(PagePointer branch, int from, int to)
     {
         NodePage page = _transaction.Reader.Get(branch);
         int level = page.Level - 1;
-        var dropped = new List<(PagePointer Page, bool IsRunFree)>(to - from);
+        var droppedChildren = new List<(PagePointer Page, bool HasNoOverflow)>(to - from);
         for (int i = from; i < to; i++)
         {
-            dropped.Add((page.Child(from), page.HasNoOverflow(from)));
+            droppedChildren.Add((page.Child(from), page.HasNoOverflow(from)));
             TreeNodeMerger.RemoveChild(_transaction, page, from);
         }
-        foreach ((PagePointer child, bool hasNoOverflow) in dropped)
-            Drop(child, level, hasNoOverflow);
+        foreach ((PagePointer child, bool hasNoOverflow) in droppedChildren)
+            DropSubtree(child, level, hasNoOverflow);
     }
 
-    private void Drop(PagePointer pointer, int level, bool hasNoOverflow)
+    private void DropSubtree(PagePointer pointer, int level, bool hasNoOverflow)
     {
         if (level == 0 && (hasNoOverflow || !_transaction.HasOverflowData))
         {
@@ -132,8 +132,8 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
         _transaction.Reader.Pin();
         NodePage page = _transaction.Reader.Get(pointer);
         Invariant.Check(page.Level == level);
-        _transaction.Free(pointer.Page, page.Transaction);
-        var children = new List<(PagePointer Page, bool IsRunFree)>(page.IsLeaf ? 0 : page.Count);
+        _transaction.Free(pointer.Page, page.TransactionId);
+        var children = new List<(PagePointer Page, bool HasNoOverflow)>(page.IsLeaf ? 0 : page.Count);
         for (int i = 0; i < page.Count; i++)
         {
             FreeOverflowData(page, i);
@@ -141,7 +141,7 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
                 children.Add((page.Child(i), page.HasNoOverflow(i)));
         }
         foreach ((PagePointer child, bool childHasNoOverflow) in children)
-            Drop(child, level - 1, childHasNoOverflow);
+            DropSubtree(child, level - 1, childHasNoOverflow);
     }
 
     private void FreeOverflowData(NodePage page, int index)

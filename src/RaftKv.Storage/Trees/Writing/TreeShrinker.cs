@@ -13,7 +13,7 @@ namespace RaftKv.Storage.Trees;
 /// under load would move pages after every checkpoint, and write more for that than for the puts. <see cref="Mvcc.IdleFileShrinker"/> releases them
 /// when the load ends.</para>
 /// </remarks>
-internal sealed class TreeShrinker(PageManager store, TreePath path)
+internal sealed class TreeShrinker(PageManager pageManager, TreePath path)
 {
     private const int VisitsPerPageMoved = 64;
     private const int FreePagesDivisor = 16;
@@ -34,27 +34,28 @@ internal sealed class TreeShrinker(PageManager store, TreePath path)
 
     // The pages that the load replaced between the last two checkpoints. After opening, it is assumed to equal the free page count, so that no pages
     // move during log replay.
-    private long _pagesReplacedByWrites = store.FreeList.FreeCount;
+    private long _pagesReplacedByWrites = pageManager.FreeList.FreeCount;
 
     // The pages that the history filled between the last two checkpoints. Compaction frees as many, and the next puts refill them.
     private long _pagesFilledByHistory;
 
     /// <summary>Whether more of the file is free than it should keep.</summary>
-    public bool IsDue => store.FreeList.FreeCount > FreePagesKept;
+    public bool IsDue => pageManager.FreeList.FreeCount > FreePagesKept;
 
     /// <summary>
     /// Whether shrinking can wait until the store is idle: most of the store is large values, and at most half of the file is free. Moving a large
     /// value costs as much as putting it.
     /// </summary>
-    public bool CanWaitForIdle => store.FreeList.FreeCount <= UsedPages && 2 * store.Current.MetaFields[MetaPage.OverflowPagesField] > UsedPages;
+    public bool CanWaitForIdle =>
+        pageManager.FreeList.FreeCount <= UsedPages && 2 * pageManager.CurrentState.MetaFields[MetaPage.OverflowPagesField] > UsedPages;
 
     /// <summary>The number of unused pages if it exceeds what an idle store needs, and otherwise 0.</summary>
     public long SurplusPages
     {
         get
         {
-            long unused = store.FreeList.FreeCount + store.FreeList.PendingFreeCount;
-            return unused > Math.Max(FreePagesKeptMin, UsedPages / IdleFreePagesDivisor) ? unused : 0;
+            long unusedPages = pageManager.FreeList.FreeCount + pageManager.FreeList.PendingFreeCount;
+            return unusedPages > Math.Max(FreePagesKeptMin, UsedPages / IdleFreePagesDivisor) ? unusedPages : 0;
         }
     }
 
@@ -62,27 +63,28 @@ internal sealed class TreeShrinker(PageManager store, TreePath path)
     public long PagesCreated => Volatile.Read(ref _pagesCreated);
 
     private long FreePagesKept
-        => Math.Max(Math.Max(FreePagesKeptMin, store.FreeList.PageCount / FreePagesDivisor), PagesReservedForWrites);
+        => Math.Max(Math.Max(FreePagesKeptMin, pageManager.FreeList.PageCount / FreePagesDivisor), PagesReservedForWrites);
 
     private long PagesReservedForWrites =>
         Math.Min(_pagesReplacedByWrites + _pagesReplacedByWrites / 2, UsedPages) + Math.Min(_pagesFilledByHistory, UsedPages);
 
-    private long UsedPages => store.FreeList.PageCount - store.FreeList.FreeCount - store.FreeList.PendingFreeCount;
+    private long UsedPages => pageManager.FreeList.PageCount - pageManager.FreeList.FreeCount - pageManager.FreeList.PendingFreeCount;
 
     /// <summary>Whether an early checkpoint would free several surplus pages for each page that it writes an extra time.</summary>
     /// <param name="pagesReplaced">The pages that puts and deletions replaced since the last checkpoint.</param>
     public bool IsWorthCheckpoint(long pagesReplaced)
-        => store.FreeList.FreeCount + store.FreeList.PendingFreeCount - FreePagesKept > FreedPerRewrittenPageMin * Math.Min(pagesReplaced, UsedPages);
+        => pageManager.FreeList.FreeCount
+            + pageManager.FreeList.PendingFreeCount - FreePagesKept > FreedPerRewrittenPageMin * Math.Min(pagesReplaced, UsedPages);
 
     /// <summary>Counts a transaction that was published. Writer only.</summary>
     public void OnCommit(TreeTransaction transaction) =>
-        Volatile.Write(ref _pagesCreated, _pagesCreated + (transaction.IsMaintenance ? 0 : transaction.Created.Count));
+        Volatile.Write(ref _pagesCreated, _pagesCreated + (transaction.IsMaintenance ? 0 : transaction.CreatedPages.Count));
 
     /// <summary>Records how many pages were replaced between the previous checkpoint and the checkpoint that just became durable.</summary>
     public void OnCheckpoint(long pagesReplaced, long bytesPut)
     {
         // About half of those bytes are old versions. A load that replaced no pages created no old versions.
-        _pagesFilledByHistory = Math.Min(bytesPut / 2 / store.PageSizeBytes, 2 * pagesReplaced);
+        _pagesFilledByHistory = Math.Min(bytesPut / 2 / pageManager.PageSizeBytes, 2 * pagesReplaced);
         _pagesReplacedByWrites = Math.Max(0, pagesReplaced - _pagesMoved);
         _pagesMoved = 0;
     }
@@ -91,7 +93,7 @@ internal sealed class TreeShrinker(PageManager store, TreePath path)
     public bool Step(TreeTransaction transaction, int pagesMax)
     {
         if (_treeIndex == 0 && _resumeKey.Length == 0)
-            _targetPageCount = store.FreeList.PageCount - store.FreeList.FreeCount;
+            _targetPageCount = pageManager.FreeList.PageCount - pageManager.FreeList.FreeCount;
         // The store may have grown while the round waited for it to become idle.
         _targetPageCount = (uint)Math.Max(_targetPageCount, UsedPages);
         long replacedPagesBefore = transaction.CheckpointedPagesTouched;
@@ -141,10 +143,10 @@ internal sealed class TreeShrinker(PageManager store, TreePath path)
             _movesMax = (int)Math.Max(0, _movesMax - pagesToMove);
             return true;
         }
-        for (int i = page.FindChild(_resumeKey, store.File); i < page.Count; i++)
+        for (int i = page.FindChild(_resumeKey, pageManager.File); i < page.Count; i++)
         {
             PagePointer child = page.Child(i);
-            byte[] key = i == 0 ? lowerBoundKey : page.Key(i, store.File);
+            byte[] key = i == 0 ? lowerBoundKey : page.Key(i, pageManager.File);
             if (--_visitsLeft < 0 || _keysToMove.Count >= _movesMax)
             {
                 _resumeKey = key;
@@ -168,23 +170,23 @@ internal sealed class TreeShrinker(PageManager store, TreePath path)
 
     private long CountOverflowPagesToMove(NodePage leaf)
     {
-        long pages = 0;
+        long pageCount = 0;
         for (int i = 0; i < leaf.Count; i++)
         {
             if (leaf.IsLongKey(i))
-                pages += PagesToMove(leaf.GetKeyOverflow(i));
-            pages += PagesToMove(leaf.GetValueReference(i).Overflow);
+                pageCount += PagesToMove(leaf.GetKeyOverflow(i));
+            pageCount += PagesToMove(leaf.GetValueReference(i).Overflow);
         }
-        return pages;
+        return pageCount;
     }
 
-    private uint PagesToMove(OverflowReference overflow) => IsBeyondTarget(overflow) ? overflow.PageCount(store.PageSizeBytes) : 0;
+    private uint PagesToMove(OverflowReference overflow) => IsBeyondTarget(overflow) ? overflow.PageCount(pageManager.PageSizeBytes) : 0;
 
-    private bool IsBeyondTarget(OverflowReference overflow) => overflow.Page + overflow.PageCount(store.PageSizeBytes) > _targetPageCount;
+    private bool IsBeyondTarget(OverflowReference overflow) => overflow.Page + overflow.PageCount(pageManager.PageSizeBytes) > _targetPageCount;
 
     private void MovePath(TreeTransaction transaction, byte[] key)
     {
-        if (store.FreeList.FreeCount < FreePagesForMoveMin)
+        if (pageManager.FreeList.FreeCount < FreePagesForMoveMin)
             return;
         transaction.Reader.Pin();
         transaction.SpillIfNeeded();
@@ -211,9 +213,9 @@ internal sealed class TreeShrinker(PageManager store, TreePath path)
     {
         moved = overflow;
         // Accept any earlier gap. The gaps before the target never fit all runs, and one unmoved run would prevent truncation.
-        if (_overflowPagesLeft <= 0 || !IsBeyondTarget(overflow) || !transaction.TryMoveOverflow(ref moved, before: overflow.Page))
+        if (_overflowPagesLeft <= 0 || !IsBeyondTarget(overflow) || !transaction.TryMoveOverflow(ref moved, beforePage: overflow.Page))
             return false;
-        _overflowPagesLeft -= overflow.PageCount(store.PageSizeBytes);
+        _overflowPagesLeft -= overflow.PageCount(pageManager.PageSizeBytes);
         return true;
     }
 }

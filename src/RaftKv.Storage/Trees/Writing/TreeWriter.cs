@@ -11,11 +11,11 @@ internal sealed unsafe class TreeWriter : IDisposable
     private readonly int _pageSizeBytes;
     private readonly NodePageBuilder _builder;
     private readonly TreeNodeSplitter _splitter;
-    private readonly SortedEntryInserter _sequenceWriter;
+    private readonly SortedEntryInserter _sortedInserter;
     private readonly TreeNodeMerger _merger;
     private readonly TreeRangeDeleter _deleter;
     private int _cellIndex;       // in the leaf at the end of the path
-    private bool _isFound;
+    private bool _isKeyFound;
 
     public TreeWriter(int pageSizeBytes)
     {
@@ -23,16 +23,16 @@ internal sealed unsafe class TreeWriter : IDisposable
         _builder = new NodePageBuilder(pageSizeBytes, TreeNodeSplitter.PagesPerSplitMax);
         Path = new TreePath(_builder);
         _splitter = new TreeNodeSplitter(pageSizeBytes, _builder, Path);
-        _sequenceWriter = new SortedEntryInserter(pageSizeBytes, _builder, Path, _splitter);
+        _sortedInserter = new SortedEntryInserter(pageSizeBytes, _builder, Path, _splitter);
         _merger = new TreeNodeMerger(pageSizeBytes, _builder, Path);
         _deleter = new TreeRangeDeleter(_builder, Path, _merger);
-        Values = new ValueWriter(pageSizeBytes, new FragmentWriter(pageSizeBytes, this, _builder, _splitter, _merger));
+        ValueWriter = new ValueWriter(pageSizeBytes, new FragmentWriter(pageSizeBytes, this, _builder, _splitter, _merger));
     }
 
     /// <summary>The path of the last operation.</summary>
     public TreePath Path { get; }
 
-    public ValueWriter Values { get; }
+    public ValueWriter ValueWriter { get; }
 
     /// <summary>The value that the last put replaced or the last delete removed. Its length is 0 if it was inline, or if there was none.</summary>
     public ValueReference LastRemovedValue { get; private set; }
@@ -42,57 +42,57 @@ internal sealed unsafe class TreeWriter : IDisposable
     /// <see cref="PutAtFoundPosition"/>.
     /// </summary>
     public ValueReference WriteValue(TreeTransaction transaction, ReadOnlySpan<byte> value)
-        => Values.TryPack(transaction, value, out ValueReference packed) ? packed : ValueReference.ForOverflow(transaction.WriteOverflow(value));
+        => ValueWriter.TryPack(transaction, value, out ValueReference packed) ? packed : ValueReference.ForOverflow(transaction.WriteOverflow(value));
 
     /// <summary>Puts a key with a value; <paramref name="isOverflow"/> means that the value ends with a run reference.</summary>
     /// <returns>Whether the key was new.</returns>
-    public bool Put(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow)
+    public bool Put(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow)
     {
-        bool found = Find(transaction, tree, key, out ReadOnlySpan<byte> old, out bool wasOverflow);
-        LastRemovedValue = wasOverflow ? ValueReference.ReadFromEnd(old) : default;
+        bool keyExists = Find(transaction, treeId, key, out ReadOnlySpan<byte> oldValue, out bool wasOverflow);
+        LastRemovedValue = wasOverflow ? ValueReference.ReadFromEnd(oldValue) : default;
         PutAtFoundPosition(key, value, isOverflow);
-        return !found;
+        return !keyExists;
     }
 
     /// <summary>Looks up a key and makes its leaf writable, in preparation for <see cref="PutAtFoundPosition"/>.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="tree">The tree.</param>
+    /// <param name="treeId">The tree.</param>
     /// <param name="key">The key.</param>
     /// <param name="value">The current value, valid until the next change.</param>
     /// <param name="isOverflow">Whether the value ends with a run reference.</param>
     /// <returns>Whether the key exists.</returns>
-    public bool Find(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
+    public bool Find(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
     {
-        NodePage leaf = FindLeaf(transaction, tree, key);
-        _cellIndex = leaf.LowerBound(key, Path.File, out _isFound);
-        value = _isFound ? leaf.Value(_cellIndex) : default;
-        isOverflow = _isFound && (leaf.ValueLengthAndFlag(_cellIndex) & NodePage.OverflowFlag) != 0;
-        return _isFound;
+        NodePage leaf = FindLeaf(transaction, treeId, key);
+        _cellIndex = leaf.LowerBound(key, Path.File, out _isKeyFound);
+        value = _isKeyFound ? leaf.Value(_cellIndex) : default;
+        isOverflow = _isKeyFound && (leaf.ValueLengthAndFlag(_cellIndex) & NodePage.OverflowFlag) != 0;
+        return _isKeyFound;
     }
 
     /// <summary>Puts entries whose keys are new, ascend and are short enough for a cell.</summary>
-    public void PutSequence(TreeTransaction transaction, int tree, ReadOnlySpan<TreeNodeEntry> entries)
+    public void PutSortedEntries(TreeTransaction transaction, int treeId, ReadOnlySpan<TreeNodeEntry> entries)
     {
         while (!entries.IsEmpty)
         {
             transaction.Reader.Pin();
-            FindLeaf(transaction, tree, entries[0].Suffix);
-            entries = entries[_sequenceWriter.Put(entries)..];
+            FindLeaf(transaction, treeId, entries[0].Suffix);
+            entries = entries[_sortedInserter.Put(entries)..];
         }
     }
 
     /// <summary>Makes the leaf for a key writable, and leaves <see cref="Path"/> on it. An empty tree gets an empty leaf.</summary>
-    public NodePage FindLeaf(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
+    public NodePage FindLeaf(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key)
     {
         Invariant.Check(key.Length <= TreeLimits.KeyBytesMax);
         transaction.SpillIfNeeded();     // spill before creating a first page, because an empty page must not be written
-        ref TreeRoot root = ref transaction.Trees[tree];
+        ref TreeRoot root = ref transaction.Trees[treeId];
         if (root.Root.IsNone)
         {
-            transaction.NewPage(out PagePointer first).Clear(first.Page, PageKind.Leaf, 0, transaction.Number, _pageSizeBytes);
-            root = new TreeRoot(first, 0);
+            transaction.NewPage(out PagePointer firstLeaf).Clear(firstLeaf.Page, PageKind.Leaf, 0, transaction.Id, _pageSizeBytes);
+            root = new TreeRoot(firstLeaf, 0);
         }
-        return Path.Descend(transaction, tree, key);
+        return Path.Descend(transaction, treeId, key);
     }
 
     /// <summary>Puts a value for the key that <see cref="Find"/> just looked up.</summary>
@@ -100,62 +100,63 @@ internal sealed unsafe class TreeWriter : IDisposable
     {
         Invariant.Check(value.Length <= TreeLimits.InlineValueBytesMax(_pageSizeBytes, key.Length));
         NodePage leaf = Path.Page(Path.Depth);
-        int valueInfo = value.Length | (isOverflow ? NodePage.OverflowFlag : 0);
+        int lengthAndFlag = value.Length | (isOverflow ? NodePage.OverflowFlag : 0);
         if (isOverflow)
             Path.MarkHasOverflow(Path.Depth);
-        if (_isFound && TryOverwrite(leaf, _cellIndex, value, valueInfo))
+        if (_isKeyFound && TryOverwrite(leaf, _cellIndex, value, lengthAndFlag))
             return;
-        Span<byte> keyOverflow = stackalloc byte[OverflowReference.Bytes];
-        int inlineLength = PrepareInlineKey(Path.Transaction, leaf, _cellIndex, _isFound, key, keyOverflow);
-        if (_isFound)
+        Span<byte> keyOverflow = stackalloc byte[OverflowReference.SizeBytes];
+        int inlineLength = PrepareInlineKey(Path.Transaction, leaf, _cellIndex, _isKeyFound, key, keyOverflow);
+        if (_isKeyFound)
             leaf.Remove(_cellIndex);
         else
-            Path.AdjustCounts(1);
+            Path.AdjustEntryCounts(1);
         fixed (byte* keyPointer = key, valuePointer = value, overflowPointer = keyOverflow)
         {
             byte* overflow = inlineLength < key.Length ? overflowPointer : null;
             _splitter.Insert(
-                Path.Depth, _cellIndex, [TreeNodeEntry.FromBytes(keyPointer, inlineLength, overflow, valuePointer, value.Length, valueInfo)]);
+                Path.Depth, _cellIndex, [TreeNodeEntry.FromBytes(keyPointer, inlineLength, overflow, valuePointer, value.Length, lengthAndFlag)]);
         }
     }
 
     /// <summary>Deletes a key.</summary>
     /// <returns>Whether the key existed.</returns>
-    public bool Delete(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
+    public bool Delete(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key)
     {
         LastRemovedValue = default;
-        if (!TreeReader.TryGet(transaction.Reader, transaction.Trees[tree].Root, key, out _, out _))
+        if (!TreeReader.TryGet(transaction.Reader, transaction.Trees[treeId].Root, key, out _, out _))
             return false;
         transaction.SpillIfNeeded();
-        NodePage leaf = Path.Descend(transaction, tree, key);
+        NodePage leaf = Path.Descend(transaction, treeId, key);
         int index = leaf.LowerBound(key, Path.File, out _);
         LastRemovedValue = leaf.GetValueReference(index);
         transaction.FreeKeyOverflow(leaf, index);
         leaf.Remove(index);
-        Path.AdjustCounts(-1);
+        Path.AdjustEntryCounts(-1);
         _merger.RebalanceFromLeaf();
         return true;
     }
 
     /// <summary>Deletes a range of keys.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="tree">The tree.</param>
+    /// <param name="treeId">The tree.</param>
     /// <param name="from">The inclusive start.</param>
     /// <param name="to">The exclusive end.</param>
     /// <param name="isUnbounded">Whether the range has no end.</param>
     /// <param name="keepsOverflowPages">True if the caller has moved the values' run references elsewhere. If false, the runs are freed.</param>
     /// <returns>The number of deleted keys.</returns>
-    public long DeleteRange(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isUnbounded,
+    public long DeleteRange(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isUnbounded,
         bool keepsOverflowPages = false)
     {
         transaction.SpillIfNeeded();
-        return isUnbounded || from.SequenceCompareTo(to) < 0 ? _deleter.Delete(transaction, tree, from, to, isUnbounded, keepsOverflowPages) : 0;
+        return isUnbounded || from.SequenceCompareTo(to) < 0 ? _deleter.Delete(transaction, treeId, from, to, isUnbounded, keepsOverflowPages) : 0;
     }
 
     // Returns the length of the key's inline part. For a long key, it also provides the reference to its existing or new overflow run.
-    private int PrepareInlineKey(TreeTransaction transaction, NodePage leaf, int index, bool found, ReadOnlySpan<byte> key, Span<byte> keyOverflow)
+    private int PrepareInlineKey(
+        TreeTransaction transaction, NodePage leaf, int index, bool keyExists, ReadOnlySpan<byte> key, Span<byte> keyOverflow)
     {
-        if (found && leaf.IsLongKey(index))
+        if (keyExists && leaf.IsLongKey(index))
         {
             leaf.GetKeyOverflow(index).Write(keyOverflow);
             return leaf.PrefixLength + leaf.SuffixLength(index);
@@ -168,14 +169,14 @@ internal sealed unsafe class TreeWriter : IDisposable
         return length;
     }
 
-    private static bool TryOverwrite(NodePage leaf, int index, ReadOnlySpan<byte> value, int valueInfo)
+    private static bool TryOverwrite(NodePage leaf, int index, ReadOnlySpan<byte> value, int lengthAndFlag)
     {
         int oldLength = leaf.ValueLengthAndFlag(index) & ~NodePage.OverflowFlag;
         if (value.Length > oldLength)
             return false;
         int valueOffset = leaf.CellOffset(index) + leaf.CellLength(index) - oldLength;
         leaf.FragmentedBytes += oldLength - value.Length;
-        *(ushort*)(leaf.Start + leaf.CellOffset(index)) = (ushort)valueInfo;
+        *(ushort*)(leaf.Start + leaf.CellOffset(index)) = (ushort)lengthAndFlag;
         value.CopyTo(new Span<byte>(leaf.Start + valueOffset, value.Length));
         return true;
     }

@@ -20,7 +20,7 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
     public bool TryPack(TreeTransaction transaction, ReadOnlySpan<byte> value, out ValueReference packed)
     {
         packed = default;
-        if (MetaPage.VersionOf(transaction.MetaFields) < MetaPage.PackedValuesVersion || value.Length > ValueReference.CompressionInputBytesMax)
+        if (MetaPage.FormatVersionOf(transaction.MetaFields) < MetaPage.PackedValuesVersion || value.Length > ValueReference.CompressionInputBytesMax)
             return false;
         int blockBytesMax = RandomDataDetector.LooksRandom(value) ? 0 : value.Length - (value.Length / RequiredSavingDivisor) - 1;
         byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);
@@ -42,27 +42,27 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
     /// <summary>Removes the fragments of the values that a transaction has freed.</summary>
     public void RemoveFreedFragments(TreeTransaction transaction)
     {
-        List<ValueReference> freed = transaction.FreedFragments;
-        if (freed.Count == 0)
+        List<ValueReference> freedFragments = transaction.FreedFragments;
+        if (freedFragments.Count == 0)
             return;
-        freed.Sort(static (left, right) => left.Location.CompareTo(right.Location));
+        freedFragments.Sort(static (left, right) => left.Location.CompareTo(right.Location));
         transaction.BeginChange(usesReserve: true);
-        for (int first = 0, last = 0; last < freed.Count; last++)
+        for (int first = 0, last = 0; last < freedFragments.Count; last++)
         {
             // Consecutive values are removed together, which drops their leaves without reading them.
-            long end = freed[last].Location + freed[last].StoredLength;
-            if (last + 1 < freed.Count && freed[last + 1].Location == end + ValueFragmentTree.GapBetweenValues)
+            long endPosition = freedFragments[last].Location + freedFragments[last].StoredLength;
+            if (last + 1 < freedFragments.Count && freedFragments[last + 1].Location == endPosition + ValueFragmentTree.GapBetweenValues)
                 continue;
-            fragments.Remove(transaction, freed[first].Location, end);
+            fragments.Remove(transaction, freedFragments[first].Location, endPosition);
             first = last + 1;
         }
-        freed.Clear();
+        freedFragments.Clear();
         transaction.EndChange();
     }
 
-    private ValueReference Write(TreeTransaction transaction, ReadOnlySpan<byte> stored) => NearlyFillsWholePages(stored.Length)
-        ? ValueReference.ForOverflow(transaction.WriteOverflow(stored))
-        : ValueReference.ForFragments(Loader?.Append(stored) ?? fragments.Append(transaction, stored), stored.Length);
+    private ValueReference Write(TreeTransaction transaction, ReadOnlySpan<byte> storedBytes) => NearlyFillsWholePages(storedBytes.Length)
+        ? ValueReference.ForOverflow(transaction.WriteOverflow(storedBytes))
+        : ValueReference.ForFragments(Loader?.Append(storedBytes) ?? fragments.Append(transaction, storedBytes), storedBytes.Length);
 
     // Whether a run's last page would waste no more than the headers of fragments and their leaves do, about 3%.
     private bool NearlyFillsWholePages(int length) => (-length & (pageSizeBytes - 1)) <= length / ValueReference.FragmentPagesMax;

@@ -14,7 +14,7 @@ namespace RaftKv.Storage.Wal;
 /// </remarks>
 internal readonly record struct RecordHeader
 {
-    public const int Bytes = 64;
+    public const int SizeBytes = 64;
     public const int AlignmentBytes = 8;
 
     /// <summary>Payloads are bounded so that sizes with padding stay in an int.</summary>
@@ -29,11 +29,11 @@ internal readonly record struct RecordHeader
     private const int KindOffset = 18;
     private const int ZeroByteOffset = 19;
     private const int OffsetInWriteFieldOffset = 20;
-    private const int RawLengthOffset = 24;
+    private const int UncompressedLengthOffset = 24;
     private const int EntryCounterOffset = 28;
     private const int StateCounterOffset = 32;
     private const int ReservedOffset = 36;
-    private const int GroupOffset = 40;
+    private const int GroupIdOffset = 40;
     private const int IndexOffset = 48;
     private const int TagOffset = 56;
 
@@ -63,7 +63,7 @@ internal readonly record struct RecordHeader
     public int OffsetInWrite { get; init; }
 
     /// <summary>Payload bytes before compression.</summary>
-    public int RawLength { get; init; }
+    public int UncompressedLength { get; init; }
 
     /// <summary>The total number of entries written for the group, including this record, modulo 2^32.</summary>
     public uint EntryCounter { get; init; }
@@ -71,7 +71,7 @@ internal readonly record struct RecordHeader
     /// <summary>The total number of states written for the group, including this record, modulo 2^32.</summary>
     public uint StateCounter { get; init; }
 
-    public long Group { get; init; }
+    public long GroupId { get; init; }
 
     public long Index { get; init; }
 
@@ -83,7 +83,7 @@ internal readonly record struct RecordHeader
     public bool EndsBatch => (Flags & RecordFlags.EndOfBatch) != 0;
 
     public static int SizeOf(int payloadBytes) =>
-        Bytes + ((payloadBytes + AlignmentBytes - 1) & -AlignmentBytes);
+        SizeBytes + ((payloadBytes + AlignmentBytes - 1) & -AlignmentBytes);
 
     /// <summary>Reads a header's length field without validating it.</summary>
     public static int ReadPayloadLength(ReadOnlySpan<byte> header) => BinaryPrimitives.ReadInt32LittleEndian(header[PayloadLengthOffset..]);
@@ -102,11 +102,11 @@ internal readonly record struct RecordHeader
         header[KindOffset] = Kind;
         header[ZeroByteOffset] = 0;
         BinaryPrimitives.WriteInt32LittleEndian(header[OffsetInWriteFieldOffset..], OffsetInWrite);
-        BinaryPrimitives.WriteInt32LittleEndian(header[RawLengthOffset..], RawLength);
+        BinaryPrimitives.WriteInt32LittleEndian(header[UncompressedLengthOffset..], UncompressedLength);
         BinaryPrimitives.WriteUInt32LittleEndian(header[EntryCounterOffset..], EntryCounter);
         BinaryPrimitives.WriteUInt32LittleEndian(header[StateCounterOffset..], StateCounter);
         BinaryPrimitives.WriteInt32LittleEndian(header[ReservedOffset..], 0);
-        BinaryPrimitives.WriteInt64LittleEndian(header[GroupOffset..], Group);
+        BinaryPrimitives.WriteInt64LittleEndian(header[GroupIdOffset..], GroupId);
         BinaryPrimitives.WriteInt64LittleEndian(header[IndexOffset..], Index);
         BinaryPrimitives.WriteInt64LittleEndian(header[TagOffset..], Tag);
     }
@@ -114,7 +114,7 @@ internal readonly record struct RecordHeader
     /// <summary>Computes and writes the checksum; returns it, as the next record's <see cref="PreviousChecksum"/>.</summary>
     public static uint WriteChecksum(Span<byte> header, uint seed, long offset)
     {
-        uint checksum = Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..Bytes]);
+        uint checksum = Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..SizeBytes]);
         BinaryPrimitives.WriteUInt32LittleEndian(header, checksum);
         return checksum;
     }
@@ -130,10 +130,10 @@ internal readonly record struct RecordHeader
         Flags = (RecordFlags)header[FlagsOffset],
         Kind = header[KindOffset],
         OffsetInWrite = BinaryPrimitives.ReadInt32LittleEndian(header[OffsetInWriteFieldOffset..]),
-        RawLength = BinaryPrimitives.ReadInt32LittleEndian(header[RawLengthOffset..]),
+        UncompressedLength = BinaryPrimitives.ReadInt32LittleEndian(header[UncompressedLengthOffset..]),
         EntryCounter = BinaryPrimitives.ReadUInt32LittleEndian(header[EntryCounterOffset..]),
         StateCounter = BinaryPrimitives.ReadUInt32LittleEndian(header[StateCounterOffset..]),
-        Group = BinaryPrimitives.ReadInt64LittleEndian(header[GroupOffset..]),
+        GroupId = BinaryPrimitives.ReadInt64LittleEndian(header[GroupIdOffset..]),
         Index = BinaryPrimitives.ReadInt64LittleEndian(header[IndexOffset..]),
         Tag = BinaryPrimitives.ReadInt64LittleEndian(header[TagOffset..]),
     };
@@ -146,21 +146,21 @@ internal readonly record struct RecordHeader
     public static int FindPossibleHeader(ReadOnlySpan<byte> bytes)
     {
         ulong zeroBits = ZeroBitsMask;
-        ulong type = TypeBitsMask;
+        ulong typeBits = TypeBitsMask;
         int offset = 0;
         for (; offset + TypeOffset + Vector256<byte>.Count <= bytes.Length; offset += Vector256<byte>.Count)
         {
             Vector256<ulong> fields = Vector256.Create(bytes.Slice(offset + TypeOffset, Vector256<byte>.Count)).AsUInt64();
             Vector256<ulong> hasZeroBitsClear = Vector256.Equals(fields & Vector256.Create(zeroBits), Vector256<ulong>.Zero);
-            Vector256<ulong> hasNoType = Vector256.Equals(fields & Vector256.Create(type), Vector256<ulong>.Zero);
+            Vector256<ulong> hasNoType = Vector256.Equals(fields & Vector256.Create(typeBits), Vector256<ulong>.Zero);
             if (Vector256.AndNot(hasZeroBitsClear, hasNoType) != Vector256<ulong>.Zero)
                 break;
         }
 
-        for (; offset + Bytes <= bytes.Length; offset += AlignmentBytes)
+        for (; offset + SizeBytes <= bytes.Length; offset += AlignmentBytes)
         {
             ulong fields = MemoryMarshal.Read<ulong>(bytes[(offset + TypeOffset)..]);
-            if ((fields & zeroBits) == 0 && (fields & type) != 0)
+            if ((fields & zeroBits) == 0 && (fields & typeBits) != 0)
                 break;
         }
 
@@ -168,7 +168,7 @@ internal readonly record struct RecordHeader
     }
 
     /// <summary>Reads a header from untrusted bytes. Returns false unless it is valid for this segment and offset.</summary>
-    /// <param name="header">At least <see cref="Bytes"/> bytes.</param>
+    /// <param name="header">At least <see cref="SizeBytes"/> bytes.</param>
     /// <param name="seed">The segment's seed.</param>
     /// <param name="offset">The header's offset in the segment.</param>
     /// <param name="result">The fields, within their ranges.</param>
@@ -177,13 +177,14 @@ internal readonly record struct RecordHeader
         result = default;
         if (header[TypeOffset] is 0 or > (byte)RecordType.Repair || header[FlagsOffset] > 3 || header[ZeroByteOffset] != 0)
             return false;
-        if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..Bytes]))
+        if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..SizeBytes]))
             return false;
-        RecordHeader read = Read(header);
-        bool isValid = read.PayloadLength is >= 0 and <= PayloadBytesMax && read.RawLength is >= 0 and <= PayloadBytesMax
-            && read.OffsetInWrite >= 0 && read.OffsetInWrite <= offset - SegmentHeader.HeaderAreaBytes && read.Index >= 0 && read.Group >= 0;
+        RecordHeader parsedHeader = Read(header);
+        bool isValid = parsedHeader.PayloadLength is >= 0 and <= PayloadBytesMax && parsedHeader.UncompressedLength is >= 0 and <= PayloadBytesMax
+            && parsedHeader.OffsetInWrite >= 0 && parsedHeader.OffsetInWrite <= offset - SegmentHeader.HeaderAreaBytes && parsedHeader.Index >= 0
+            && parsedHeader.GroupId >= 0;
         if (isValid)
-            result = read;
+            result = parsedHeader;
         return isValid;
     }
 }

@@ -16,7 +16,7 @@ internal readonly record struct SegmentHeader(long LogIdentity, long Sequence, l
     public const int Version = 1;
     public const int SecondCopyOffset = 2048;
 
-    private const string Suffix = ".wal";
+    private const string FileExtension = ".wal";
     private const ulong Magic = 0x4C57564B54464152; // "RAFTKVWL"
     private const int HeaderCopyBytes = 64;
     private const int VersionOffset = 8;
@@ -30,47 +30,47 @@ internal readonly record struct SegmentHeader(long LogIdentity, long Sequence, l
     /// </summary>
     public uint ChecksumSeed => (uint)LogIdentity ^ (uint)(LogIdentity >> 32) ^ unchecked((uint)Sequence * 0x9E3779B1);
 
-    public static string FileName(long sequence) => sequence.ToString("D19", CultureInfo.InvariantCulture) + Suffix;
+    public static string FileName(long sequence) => sequence.ToString("D19", CultureInfo.InvariantCulture) + FileExtension;
 
     public static bool TryParseFileName(string name, out long sequence)
     {
         sequence = 0;
-        return name.EndsWith(Suffix, StringComparison.Ordinal)
-            && long.TryParse(name.AsSpan(0, name.Length - Suffix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out sequence)
+        return name.EndsWith(FileExtension, StringComparison.Ordinal)
+            && long.TryParse(name.AsSpan(0, name.Length - FileExtension.Length), NumberStyles.None, CultureInfo.InvariantCulture, out sequence)
             && sequence > 0 && FileName(sequence) == name;
     }
 
     /// <summary>Writes both copies.</summary>
-    /// <param name="area">The first <see cref="HeaderAreaBytes"/> of the file.</param>
-    public void Write(Span<byte> area)
+    /// <param name="headerArea">The first <see cref="HeaderAreaBytes"/> of the file.</param>
+    public void Write(Span<byte> headerArea)
     {
-        area.Clear();
-        BinaryPrimitives.WriteUInt64LittleEndian(area, Magic);
-        BinaryPrimitives.WriteInt32LittleEndian(area[VersionOffset..], Version);
-        BinaryPrimitives.WriteInt64LittleEndian(area[IdentityOffset..], LogIdentity);
-        BinaryPrimitives.WriteInt64LittleEndian(area[SequenceOffset..], Sequence);
-        BinaryPrimitives.WriteInt64LittleEndian(area[FileBytesOffset..], FileBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(area[ChecksumOffset..], Crc32C.Compute(area[..ChecksumOffset]));
-        area[..HeaderCopyBytes].CopyTo(area[SecondCopyOffset..]);
+        headerArea.Clear();
+        BinaryPrimitives.WriteUInt64LittleEndian(headerArea, Magic);
+        BinaryPrimitives.WriteInt32LittleEndian(headerArea[VersionOffset..], Version);
+        BinaryPrimitives.WriteInt64LittleEndian(headerArea[IdentityOffset..], LogIdentity);
+        BinaryPrimitives.WriteInt64LittleEndian(headerArea[SequenceOffset..], Sequence);
+        BinaryPrimitives.WriteInt64LittleEndian(headerArea[FileBytesOffset..], FileBytes);
+        BinaryPrimitives.WriteUInt32LittleEndian(headerArea[ChecksumOffset..], Crc32C.Compute(headerArea[..ChecksumOffset]));
+        headerArea[..HeaderCopyBytes].CopyTo(headerArea[SecondCopyOffset..]);
     }
 
     /// <summary>Reads one copy from untrusted bytes.</summary>
     /// <returns>Whether the bytes are a header, whatever its version; the fields are set only for a version this code knows.</returns>
-    public static bool TryRead(ReadOnlySpan<byte> copy, out SegmentHeader header, out int version)
+    public static bool TryRead(ReadOnlySpan<byte> headerCopy, out SegmentHeader header, out int version)
     {
         header = default;
         version = 0;
-        if (BinaryPrimitives.ReadUInt64LittleEndian(copy) != Magic)
+        if (BinaryPrimitives.ReadUInt64LittleEndian(headerCopy) != Magic)
             return false;
-        if (BinaryPrimitives.ReadUInt32LittleEndian(copy[ChecksumOffset..]) != Crc32C.Compute(copy[..ChecksumOffset]))
+        if (BinaryPrimitives.ReadUInt32LittleEndian(headerCopy[ChecksumOffset..]) != Crc32C.Compute(headerCopy[..ChecksumOffset]))
             return false;
-        version = BinaryPrimitives.ReadInt32LittleEndian(copy[VersionOffset..]);
+        version = BinaryPrimitives.ReadInt32LittleEndian(headerCopy[VersionOffset..]);
         if (version != Version)
             return true;
         header = new SegmentHeader(
-            BinaryPrimitives.ReadInt64LittleEndian(copy[IdentityOffset..]),
-            BinaryPrimitives.ReadInt64LittleEndian(copy[SequenceOffset..]),
-            BinaryPrimitives.ReadInt64LittleEndian(copy[FileBytesOffset..]));
+            BinaryPrimitives.ReadInt64LittleEndian(headerCopy[IdentityOffset..]),
+            BinaryPrimitives.ReadInt64LittleEndian(headerCopy[SequenceOffset..]),
+            BinaryPrimitives.ReadInt64LittleEndian(headerCopy[FileBytesOffset..]));
         return true;
     }
 }

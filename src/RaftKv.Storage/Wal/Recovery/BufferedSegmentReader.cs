@@ -46,9 +46,9 @@ internal sealed class BufferedSegmentReader(IStorageFile file, long length)
         while (offset < length)
         {
             ReadOnlySpan<byte> chunk = Get(offset, (int)Math.Min(ChunkBytes, length - offset));
-            int found = chunk.IndexOfAnyExcept((byte)0);
-            if (found >= 0)
-                return offset + (found & -RecordHeader.AlignmentBytes);
+            int nonZeroIndex = chunk.IndexOfAnyExcept((byte)0);
+            if (nonZeroIndex >= 0)
+                return offset + (nonZeroIndex & -RecordHeader.AlignmentBytes);
             offset += chunk.Length;
         }
 

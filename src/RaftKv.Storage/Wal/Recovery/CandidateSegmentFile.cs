@@ -97,10 +97,10 @@ internal sealed class CandidateSegmentFile : IDisposable
 
     private void ReadHeader()
     {
-        byte[] area = new byte[SegmentHeader.HeaderAreaBytes + RecordHeader.Bytes];
-        new BadSectorTolerantReader(File).Read(0, area.AsSpan(0, (int)Math.Min(area.Length, File.Length)));
-        if (!SegmentHeader.TryRead(area.AsSpan(0, HeaderCopyBytes), out SegmentHeader header, out int version)
-            && !SegmentHeader.TryRead(area.AsSpan(SegmentHeader.SecondCopyOffset, HeaderCopyBytes), out header, out version))
+        byte[] headerArea = new byte[SegmentHeader.HeaderAreaBytes + RecordHeader.SizeBytes];
+        new BadSectorTolerantReader(File).Read(0, headerArea.AsSpan(0, (int)Math.Min(headerArea.Length, File.Length)));
+        if (!SegmentHeader.TryRead(headerArea.AsSpan(0, HeaderCopyBytes), out SegmentHeader header, out int version)
+            && !SegmentHeader.TryRead(headerArea.AsSpan(SegmentHeader.SecondCopyOffset, HeaderCopyBytes), out header, out version))
         {
             SetDamage(WalDamageKind.UnreadableSegment, 0, "neither copy of the segment header is intact");
             return;
@@ -108,7 +108,7 @@ internal sealed class CandidateSegmentFile : IDisposable
 
         _hasHeader = true;
         Header = header;
-        LooksUnused = area.AsSpan(SegmentHeader.HeaderAreaBytes).IndexOfAnyExcept((byte)0) < 0;
+        LooksUnused = headerArea.AsSpan(SegmentHeader.HeaderAreaBytes).IndexOfAnyExcept((byte)0) < 0;
         if (version != SegmentHeader.Version)
             SetDamage(WalDamageKind.NewerFormat, 0, $"the segment has format version {version}; the latest known is {SegmentHeader.Version}");
         else if (header.Sequence != Sequence)

@@ -11,7 +11,7 @@ internal static class LogOpener
         try
         {
             SegmentFileManager files = new(directory, options);
-            if (reader.IsNew)
+            if (reader.IsNewLog)
                 return CreateLog(reader, files, options);
             reader.Read(progress: null);
             List<WalDamage> damage = reader.Damage;
@@ -36,42 +36,42 @@ internal static class LogOpener
 
     private static RecoveredLog CreateLog(LogRecoveryReader reader, SegmentFileManager files, WalOptions options)
     {
-        CandidateSegmentFile? unfinished = reader.Candidates.FirstOrDefault();
-        WalTornTail? torn = unfinished is null ? null : new WalTornTail(unfinished.File.Name, 0, unfinished.File.Length);
+        CandidateSegmentFile? unfinishedSegment = reader.Candidates.FirstOrDefault();
+        WalTornTail? tornTail = unfinishedSegment is null ? null : new WalTornTail(unfinishedSegment.File.Name, 0, unfinishedSegment.File.Length);
         reader.Dispose();
         long identity = options.Identity != 0 ? options.Identity : SegmentFileManager.GenerateIdentity();
         Segment segment = files.Prepare(identity, 1, 0);
         return new RecoveredLog
         {
-            Identity = identity,
+            LogIdentity = identity,
             Segments = [segment],
             Groups = [],
-            Files = files,
+            FileManager = files,
             OldestSegment = 1,
             EndOffset = SegmentHeader.HeaderAreaBytes,
             LastChecksum = segment.Header.ChecksumSeed,
             TornWriteEnd = SegmentHeader.HeaderAreaBytes,
             HasStartRecords = false,
             SealChecksum = 0,
-            Report = new WalRecoveryReport { TornTail = torn },
+            Report = new WalRecoveryReport { TornTail = tornTail },
         };
     }
 
     private static RecoveredLog BuildRecoveredLog(LogRecoveryReader reader, SegmentFileManager files, List<WalDamage> damage)
     {
-        SegmentScanResult last = reader.Scans[^1];
+        SegmentScanResult lastScan = reader.Scans[^1];
         return new RecoveredLog
         {
-            Identity = reader.Segments[^1].Header.LogIdentity,
+            LogIdentity = reader.Segments[^1].Header.LogIdentity,
             Segments = reader.Segments,
             Groups = reader.Groups,
-            Files = files,
+            FileManager = files,
             OldestSegment = reader.OldestSegment,
-            EndOffset = last.EndOffset,
-            LastChecksum = last.LastChecksum,
-            TornWriteEnd = last.IsTorn ? last.TornWriteEnd : last.EndOffset,
-            HasStartRecords = last.WasWrittenTo,
-            HasDamagedStartRecords = last.WasWrittenTo && !last.HasIntactStartRecords,
+            EndOffset = lastScan.EndOffset,
+            LastChecksum = lastScan.LastChecksum,
+            TornWriteEnd = lastScan.IsTorn ? lastScan.TornWriteEnd : lastScan.EndOffset,
+            HasStartRecords = lastScan.WasWrittenTo,
+            HasDamagedStartRecords = lastScan.WasWrittenTo && !lastScan.HasIntactStartRecords,
             SealChecksum = reader.SealChecksum,
             Report = new WalRecoveryReport
             {
@@ -88,10 +88,10 @@ internal static class LogOpener
     /// <summary>Recycles the files that are not needed: released segments, and a segment that was prepared but never used.</summary>
     private static void RecycleUnneededFiles(LogRecoveryReader reader, SegmentFileManager files)
     {
-        long last = reader.Segments[^1].Header.Sequence;
+        long lastSequence = reader.Segments[^1].Header.Sequence;
         foreach (CandidateSegmentFile candidate in reader.Candidates)
         {
-            bool isNeeded = candidate.Sequence >= reader.OldestSegment && candidate.Sequence <= last;
+            bool isNeeded = candidate.Sequence >= reader.OldestSegment && candidate.Sequence <= lastSequence;
             if (isNeeded && candidate.IsValid)
                 continue;
             candidate.Dispose();

@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Wal;
 internal sealed class LogRecoveryReader : IDisposable
 {
     private readonly SortedDictionary<long, CandidateSegmentFile> _candidates = [];
-    private readonly WalReplayer _replay = new();
+    private readonly WalReplayer _replayer = new();
     private readonly bool _readsAhead;
 
     /// <summary>Opens the files of a log.</summary>
@@ -38,8 +38,8 @@ internal sealed class LogRecoveryReader : IDisposable
     public IEnumerable<CandidateSegmentFile> Candidates => _candidates.Values;
 
     /// <summary>Whether the log has no files, or only a first segment whose preparation was interrupted by a crash.</summary>
-    public bool IsNew => _candidates.Count == 0
-        || (_candidates.Count == 1 && _candidates.TryGetValue(1, out CandidateSegmentFile? only) && only.IsPartlyCreated);
+    public bool IsNewLog => _candidates.Count == 0
+        || (_candidates.Count == 1 && _candidates.TryGetValue(1, out CandidateSegmentFile? onlyCandidate) && onlyCandidate.IsPartlyCreated);
 
     /// <summary>The readable segments that the log still needs, in order. New records are appended to the last one.</summary>
     public List<Segment> Segments { get; } = [];
@@ -50,15 +50,15 @@ internal sealed class LogRecoveryReader : IDisposable
     /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
     public long OldestSegment { get; private set; }
 
-    public SortedDictionary<long, WalGroupIndex> Groups => _replay.Groups;
+    public SortedDictionary<long, WalGroupIndex> Groups => _replayer.Groups;
 
-    public List<WalDamage> Damage => _replay.Damage.ToList();
+    public List<WalDamage> Damage => _replayer.DamageCollector.ToList();
 
-    public List<long> GroupsWithPossibleLoss => _replay.GroupsWithPossibleLoss;
+    public List<long> GroupsWithPossibleLoss => _replayer.GroupsWithPossibleLoss;
 
     public WalTornTail? TornTail =>
         Scans.Count > 0 && Scans[^1].IsTorn
-            ? new WalTornTail(Segments[^1].Name, Scans[^1].EndOffset, Math.Max(Scans[^1].TornWriteEnd - Scans[^1].EndOffset, RecordHeader.Bytes))
+            ? new WalTornTail(Segments[^1].Name, Scans[^1].EndOffset, Math.Max(Scans[^1].TornWriteEnd - Scans[^1].EndOffset, RecordHeader.SizeBytes))
             : null;
 
     /// <summary>The header checksum of the last record before the last segment; 0 if there is only one segment.</summary>
@@ -77,18 +77,19 @@ internal sealed class LogRecoveryReader : IDisposable
     public void Read(Action<WalProgress>? progress)
     {
         CheckFormat();
-        (OldestSegment, long latest) = FindSegmentRange();
-        _replay.OldestSegment = OldestSegment;
-        for (long sequence = OldestSegment; sequence <= latest; sequence++)
+        (OldestSegment, long latestSequence) = FindSegmentRange();
+        _replayer.OldestSegment = OldestSegment;
+        for (long sequence = OldestSegment; sequence <= latestSequence; sequence++)
         {
-            progress?.Invoke(new WalProgress(SegmentHeader.FileName(sequence), (int)(sequence - OldestSegment), (int)(latest - OldestSegment + 1)));
-            if (sequence < latest)
+            progress?.Invoke(
+                new WalProgress(SegmentHeader.FileName(sequence), (int)(sequence - OldestSegment), (int)(latestSequence - OldestSegment + 1)));
+            if (sequence < latestSequence)
                 StartReadAhead(sequence + 1);
-            ReadSegment(sequence, isLast: sequence == latest);
+            ReadSegment(sequence, isLast: sequence == latestSequence);
         }
 
         if (Scans[^1].IsSealed)
-            ReadPreparedSegment(latest + 1);
+            ReadPreparedSegment(latestSequence + 1);
         if (Scans[^1].HasUnreadableEnd)
             throw new StorageCorruptException(Segments[^1].Name, Scans[^1].EndOffset, "the device cannot read the end of the log");
     }
@@ -99,13 +100,13 @@ internal sealed class LogRecoveryReader : IDisposable
         if (!_candidates.TryGetValue(sequence, out CandidateSegmentFile? candidate))
         {
             const string description = "the segment is missing, although the log continues after it";
-            _replay.Damage.Add(WalDamageKind.MissingSegment, name, 0, 0, description, lossIsKnown: false);
+            _replayer.DamageCollector.Add(WalDamageKind.MissingSegment, name, 0, 0, description, lossIsKnown: false);
             return;
         }
 
         if (candidate.Damage is { } damage)
         {
-            _replay.Damage.Add(damage.Kind, name, damage.Offset, damage.Bytes, damage.What, lossIsKnown: false);
+            _replayer.DamageCollector.Add(damage.Kind, name, damage.Offset, damage.Bytes, damage.What, lossIsKnown: false);
             return;
         }
 
@@ -114,16 +115,16 @@ internal sealed class LogRecoveryReader : IDisposable
         if (BreaksChecksumChain(sequence, scan))
         {
             const string description = "the segment does not follow the one before";
-            _replay.Damage.Add(WalDamageKind.Records, name, SegmentHeader.HeaderAreaBytes, 0, description, lossIsKnown: false);
+            _replayer.DamageCollector.Add(WalDamageKind.Records, name, SegmentHeader.HeaderAreaBytes, 0, description, lossIsKnown: false);
         }
 
         Segments.Add(segment);
         Scans.Add(scan);
-        _replay.Apply(segment, scan);
+        _replayer.Apply(segment, scan);
         if (isLast || scan.IsSealed)
             return;
         long remainingBytes = candidate.Header.FileBytes - scan.EndOffset;
-        _replay.Damage.Add(
+        _replayer.DamageCollector.Add(
             WalDamageKind.Records, name, scan.EndOffset, remainingBytes, "the segment is truncated, although a later segment is in use", false);
     }
 
@@ -174,7 +175,7 @@ internal sealed class LogRecoveryReader : IDisposable
     /// <summary>Returns the sequence numbers of the oldest segment that is still needed, and of the newest segment that has records.</summary>
     private (long Oldest, long Latest) FindSegmentRange()
     {
-        long latest = 0;
+        long latestSequence = 0;
         foreach (CandidateSegmentFile candidate in _candidates.Values.Reverse())
         {
             if (!candidate.IsValid)
@@ -184,14 +185,14 @@ internal sealed class LogRecoveryReader : IDisposable
                 StartReadAhead(candidate.Sequence - 1);
             if (!candidate.ReadRecords().WasWrittenTo)
                 continue;
-            latest = Math.Max(latest, candidate.Sequence);
-            if (candidate.ReadRecords().OldestSegment is > 0 and long oldest)
-                return (oldest, latest);
+            latestSequence = Math.Max(latestSequence, candidate.Sequence);
+            if (candidate.ReadRecords().OldestSegment is > 0 and long oldestSequence)
+                return (oldestSequence, latestSequence);
         }
 
         CandidateSegmentFile first = _candidates.Values.First();
-        if (latest > 0)
-            return (first.Sequence, latest);
+        if (latestSequence > 0)
+            return (first.Sequence, latestSequence);
         if (first.Damage is { } damage)
             throw new StorageCorruptException(damage.File, damage.Offset, damage.What);
         if (first.Sequence != 1)

@@ -3,14 +3,14 @@ namespace RaftKv.Storage.Wal;
 /// <summary>The state of a log as recovered from its files.</summary>
 internal sealed class RecoveredLog
 {
-    public required long Identity { get; init; }
+    public required long LogIdentity { get; init; }
 
     /// <summary>The segments that the log still needs, in order. New records are appended to the last one.</summary>
     public required List<Segment> Segments { get; init; }
 
     public required SortedDictionary<long, WalGroupIndex> Groups { get; init; }
 
-    public required SegmentFileManager Files { get; init; }
+    public required SegmentFileManager FileManager { get; init; }
 
     /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
     public required long OldestSegment { get; init; }

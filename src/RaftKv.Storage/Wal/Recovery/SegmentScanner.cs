@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Wal;
 internal sealed class SegmentScanner
 {
     private readonly BufferedSegmentReader _reader;
-    private readonly uint _seed;
+    private readonly uint _checksumSeed;
     private readonly List<ScannedRecord> _records = [];
     private readonly List<DamagedRange> _damagedRanges = [];
     private uint? _lastChecksum;
@@ -21,7 +21,7 @@ internal sealed class SegmentScanner
     private SegmentScanner(BufferedSegmentReader reader, uint seed)
     {
         _reader = reader;
-        _seed = seed;
+        _checksumSeed = seed;
         _lastChecksum = seed;
     }
 
@@ -38,10 +38,10 @@ internal sealed class SegmentScanner
         while (true)
         {
             bool isHeaderValid = TryReadHeader(position, out RecordHeader header);
-            bool inOrder = isHeaderValid && (_lastChecksum is null || header.PreviousChecksum == _lastChecksum);
-            if (inOrder)
+            bool continuesChecksumChain = isHeaderValid && (_lastChecksum is null || header.PreviousChecksum == _lastChecksum);
+            if (continuesChecksumChain)
                 _latestWriteOffset = Math.Max(_latestWriteOffset, position - header.OffsetInWrite);
-            if (inOrder && TryReadPayload(position, header, out byte[]? payload))
+            if (continuesChecksumChain && TryReadPayload(position, header, out byte[]? payload))
             {
                 _records.Add(new ScannedRecord(position, header, payload));
                 _lastChecksum = header.Checksum;
@@ -52,12 +52,14 @@ internal sealed class SegmentScanner
                 continue;
             }
 
-            long next = inOrder ? position + header.RecordSize : FindHeader(isHeaderValid ? position : position + RecordHeader.AlignmentBytes);
-            _damagedRanges.Add(new DamagedRange(position, next, inOrder ? header : null, _records.Count));
-            _lastChecksum = inOrder ? header.Checksum : null;
-            if (next >= _reader.Length)
+            long nextOffset = continuesChecksumChain
+                ? position + header.RecordSize
+                : FindHeader(isHeaderValid ? position : position + RecordHeader.AlignmentBytes);
+            _damagedRanges.Add(new DamagedRange(position, nextOffset, continuesChecksumChain ? header : null, _records.Count));
+            _lastChecksum = continuesChecksumChain ? header.Checksum : null;
+            if (nextOffset >= _reader.Length)
                 return;
-            position = next;
+            position = nextOffset;
             _validEnd = Math.Max(_validEnd, position);
         }
     }
@@ -65,36 +67,36 @@ internal sealed class SegmentScanner
     private SegmentScanResult BuildResult()
     {
         int tornIndex = _damagedRanges.FindIndex(range => range.Offset >= _latestWriteOffset);
-        int keptCount = tornIndex >= 0 ? _damagedRanges[tornIndex].RecordsBefore : _records.Count;
+        int keptRecordCount = tornIndex >= 0 ? _damagedRanges[tornIndex].RecordsBefore : _records.Count;
         long firstInvalidOffset = tornIndex >= 0 ? _damagedRanges[tornIndex].Offset : _validEnd;
         int recordsBeforeLastDamage = tornIndex > 0 ? _damagedRanges[tornIndex - 1].RecordsBefore : 0;
         if (tornIndex >= 0)
         {
-            while (keptCount > recordsBeforeLastDamage && !_records[keptCount - 1].Header.EndsBatch)
-                keptCount--;
+            while (keptRecordCount > recordsBeforeLastDamage && !_records[keptRecordCount - 1].Header.EndsBatch)
+                keptRecordCount--;
             _damagedRanges.RemoveRange(tornIndex, _damagedRanges.Count - tornIndex);
         }
 
-        bool hasDroppedRecords = keptCount < _records.Count;
-        _records.RemoveRange(keptCount, _records.Count - keptCount);
-        long end = keptCount > 0 ? _records[^1].Offset + _records[^1].Header.RecordSize : SegmentHeader.HeaderAreaBytes;
-        uint lastChecksum = keptCount > 0 ? _records[^1].Header.Checksum : _seed;
-        if (_damagedRanges.Count > 0 && _damagedRanges[^1].RecordsBefore == keptCount)
+        bool hasDroppedRecords = keptRecordCount < _records.Count;
+        _records.RemoveRange(keptRecordCount, _records.Count - keptRecordCount);
+        long endOffset = keptRecordCount > 0 ? _records[^1].Offset + _records[^1].Header.RecordSize : SegmentHeader.HeaderAreaBytes;
+        uint lastChecksum = keptRecordCount > 0 ? _records[^1].Header.Checksum : _checksumSeed;
+        if (_damagedRanges.Count > 0 && _damagedRanges[^1].RecordsBefore == keptRecordCount)
         {
-            end = _damagedRanges[^1].EndOffset;
+            endOffset = _damagedRanges[^1].EndOffset;
             lastChecksum = _damagedRanges[^1].IntactHeader?.Checksum ?? lastChecksum;
         }
 
-        bool isSealed = keptCount > 0 && _records[^1].Header.Type == RecordType.Seal;
+        bool isSealed = keptRecordCount > 0 && _records[^1].Header.Type == RecordType.Seal;
         return new SegmentScanResult
         {
             Records = _records,
             DamagedRanges = _damagedRanges,
-            EndOffset = end,
+            EndOffset = endOffset,
             LastChecksum = lastChecksum,
-            TornWriteEnd = Math.Max(end, _validEnd),
-            HasUnreadableEnd = !isSealed && (IsUnreadable(end) || IsUnreadable(firstInvalidOffset)),
-            IsTorn = !isSealed && (hasDroppedRecords || _validEnd > end || !IsZero(end)),
+            TornWriteEnd = Math.Max(endOffset, _validEnd),
+            HasUnreadableEnd = !isSealed && (IsUnreadable(endOffset) || IsUnreadable(firstInvalidOffset)),
+            IsTorn = !isSealed && (hasDroppedRecords || _validEnd > endOffset || !IsZero(endOffset)),
         };
     }
 
@@ -103,43 +105,43 @@ internal sealed class SegmentScanner
     {
         if (offset >= _reader.Length)
             return false;
-        int size = TryReadHeader(offset, out RecordHeader header) ? header.RecordSize : RecordHeader.Bytes;
+        int size = TryReadHeader(offset, out RecordHeader header) ? header.RecordSize : RecordHeader.SizeBytes;
         return _reader.IsUnreadable(offset, Math.Min(size, _reader.Length - offset));
     }
 
     private bool IsZero(long offset)
     {
-        int count = (int)Math.Min(RecordHeader.Bytes, _reader.Length - offset);
+        int count = (int)Math.Min(RecordHeader.SizeBytes, _reader.Length - offset);
         return count <= 0 || _reader.Get(offset, count).IndexOfAnyExcept((byte)0) < 0;
     }
 
     private bool TryReadHeader(long offset, out RecordHeader header)
     {
         header = default;
-        return offset + RecordHeader.Bytes <= _reader.Length
-            && RecordHeader.TryRead(_reader.Get(offset, RecordHeader.Bytes), _seed, offset, out header)
+        return offset + RecordHeader.SizeBytes <= _reader.Length
+            && RecordHeader.TryRead(_reader.Get(offset, RecordHeader.SizeBytes), _checksumSeed, offset, out header)
             && offset + header.RecordSize <= _reader.Length;
     }
 
     private bool TryReadPayload(long offset, RecordHeader header, out byte[]? payload)
     {
-        ReadOnlySpan<byte> stored = _reader.Get(offset, header.RecordSize)[RecordHeader.Bytes..];
+        ReadOnlySpan<byte> storedPayload = _reader.Get(offset, header.RecordSize)[RecordHeader.SizeBytes..];
         payload = null;
-        if (Crc32C.Compute(stored) != header.PayloadChecksum)
+        if (Crc32C.Compute(storedPayload) != header.PayloadChecksum)
             return false;
         if (header.Type is RecordType.State or RecordType.GroupStart)
-            payload = stored[..header.PayloadLength].ToArray();
+            payload = storedPayload[..header.PayloadLength].ToArray();
         return true;
     }
 
     private long FindHeader(long offset)
     {
-        while (offset < _reader.WrittenEnd && offset + RecordHeader.Bytes <= _reader.Length)
+        while (offset < _reader.WrittenEnd && offset + RecordHeader.SizeBytes <= _reader.Length)
         {
-            ReadOnlySpan<byte> chunk = _reader.GetAtLeast(offset, RecordHeader.Bytes);
+            ReadOnlySpan<byte> chunk = _reader.GetAtLeast(offset, RecordHeader.SizeBytes);
             int candidateOffset = RecordHeader.FindPossibleHeader(chunk);
             offset += candidateOffset;
-            if (candidateOffset + RecordHeader.Bytes > chunk.Length)
+            if (candidateOffset + RecordHeader.SizeBytes > chunk.Length)
                 continue;
             if (TryReadHeader(offset, out _))
                 return offset;

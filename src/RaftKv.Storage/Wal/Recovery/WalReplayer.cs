@@ -20,12 +20,13 @@ internal sealed class WalReplayer
 
     public SortedDictionary<long, WalGroupIndex> Groups { get; } = [];
 
-    public WalDamageCollector Damage { get; } = new();
+    public WalDamageCollector DamageCollector { get; } = new();
 
     /// <summary>The groups that may have undetectably lost their last entries or their state, in ascending order.</summary>
     public List<long> GroupsWithPossibleLoss =>
         [.. Groups.Keys.Where(
-            group => Damage.HasLostState(group) || Damage.HasUnknownLossFrom(_damageCountAtLastCounterCheck.GetValueOrDefault(group)))];
+            group =>
+                DamageCollector.HasLostState(group) || DamageCollector.HasUnknownLossFrom(_damageCountAtLastCounterCheck.GetValueOrDefault(group)))];
 
     public void Apply(Segment segment, SegmentScanResult scan)
     {
@@ -46,27 +47,27 @@ internal sealed class WalReplayer
         if (range.IntactHeader is not { } header)
         {
             string description = bytes == 0 ? "records are missing here" : $"{bytes} bytes at this offset are not valid log records";
-            Damage.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, description, lossIsKnown: false);
+            DamageCollector.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, description, lossIsKnown: false);
             _unidentifiedDamageCount++;
             return;
         }
 
-        string payloadDescription = $"the payload of record {header.Type} of group {header.Group}, index {header.Index}, is damaged";
-        Damage.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, payloadDescription, lossIsKnown: true);
+        string payloadDescription = $"the payload of record {header.Type} of group {header.GroupId}, index {header.Index}, is damaged";
+        DamageCollector.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, payloadDescription, lossIsKnown: true);
         if (header.Type == RecordType.Entry)
         {
             ApplyEntry(segment, new ScannedRecord(range.Offset, header, null));
-            Damage.RecordLostEntries(header.Group, header.Index, header.Index);
+            DamageCollector.RecordLostEntries(header.GroupId, header.Index, header.Index);
         }
         else if (header.Type == RecordType.Repair)
         {
-            Damage.RecordLostEntries(header.Group, header.Index, header.Index);
+            DamageCollector.RecordLostEntries(header.GroupId, header.Index, header.Index);
         }
         else if (header.Type is RecordType.State or RecordType.GroupStart)
         {
             ApplyGroupStart(segment, range.Offset, header);
             // A segment start repeats the state, which may already be known from an earlier segment.
-            CheckStateCounter(GetOrAddGroup(header.Group), header.StateCounter);
+            CheckStateCounter(GetOrAddGroup(header.GroupId), header.StateCounter);
         }
     }
 
@@ -83,54 +84,54 @@ internal sealed class WalReplayer
                 ApplyEntry(segment, record);
                 break;
             case RecordType.Repair:
-                GetOrAddGroup(header.Group).Replace(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
-                Damage.MarkEntryRepaired(header.Group, header.Index);
+                GetOrAddGroup(header.GroupId).Replace(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
+                DamageCollector.MarkEntryRepaired(header.GroupId, header.Index);
                 break;
             case RecordType.State:
-                SetState(GetOrAddGroup(header.Group), record);
+                SetState(GetOrAddGroup(header.GroupId), record);
                 // A state record counts the earlier entries but does not identify them, so it confirms the group only if none is missing.
-                if (header.EntryCounter == GetOrAddGroup(header.Group).EntryCounter)
-                    _damageCountAtLastCounterCheck[header.Group] = Damage.Count;
+                if (header.EntryCounter == GetOrAddGroup(header.GroupId).EntryCounter)
+                    _damageCountAtLastCounterCheck[header.GroupId] = DamageCollector.Count;
                 break;
             case RecordType.Release:
-                GetOrAddGroup(header.Group).ReleaseThrough(header.Index);
+                GetOrAddGroup(header.GroupId).ReleaseThrough(header.Index);
                 break;
             case RecordType.GroupStart:
                 ApplyGroupStart(segment, record.Offset, header);
-                SetState(GetOrAddGroup(header.Group), record);
+                SetState(GetOrAddGroup(header.GroupId), record);
                 break;
             default:
                 break;
         }
 
-        bool isStart = header.Type is RecordType.GroupStart or RecordType.SegmentStart;
+        bool isStartRecord = header.Type is RecordType.GroupStart or RecordType.SegmentStart;
         bool isStartIntact = _unidentifiedDamageCount == _unidentifiedDamageAtSegmentStart;
-        if (isStart && header.EndsBatch && isStartIntact && _groupStartCount >= Groups.Count)
-            Damage.MarkLossesKnown();
+        if (isStartRecord && header.EndsBatch && isStartIntact && _groupStartCount >= Groups.Count)
+            DamageCollector.MarkLossesKnown();
     }
 
     private void ApplyEntry(Segment segment, ScannedRecord record)
     {
         RecordHeader header = record.Header;
-        WalGroupIndex group = GetOrAddGroup(header.Group);
-        int lostCount = (int)(header.EntryCounter - group.EntryCounter - 1);
+        WalGroupIndex group = GetOrAddGroup(header.GroupId);
+        int lostEntryCount = (int)(header.EntryCounter - group.EntryCounter - 1);
         bool isCounterKnown = group.EntryCounter > 0 || _isFirstSegmentStartIntact == true;
-        if (lostCount > 0 && !Damage.IsEmpty && isCounterKnown)
-            AddLostEntries(segment, record.Offset, group, header.Index - lostCount, header.Index - 1);
+        if (lostEntryCount > 0 && !DamageCollector.IsEmpty && isCounterKnown)
+            AddLostEntries(segment, record.Offset, group, header.Index - lostEntryCount, header.Index - 1);
         CheckStateCounter(group, header.StateCounter);
 
         // Restart the group's log at an entry below its first index. The entries before it were in segments that have been released.
-        if (header.Index < group.First)
+        if (header.Index < group.FirstIndex)
             group.Reset(header.Index - 1);
-        if (header.Index > group.Last + 1 && !group.IsEmpty)
+        if (header.Index > group.LastIndex + 1 && !group.IsEmpty)
         {
             throw new StorageCorruptException(
-                segment.Name, record.Offset, $"entry {header.Index} of group {header.Group} follows entry {group.Last}");
+                segment.Name, record.Offset, $"entry {header.Index} of group {header.GroupId} follows entry {group.LastIndex}");
         }
 
         group.Add(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
         group.EntryCounter = header.EntryCounter;
-        _damageCountAtLastCounterCheck[header.Group] = Damage.Count;
+        _damageCountAtLastCounterCheck[header.GroupId] = DamageCollector.Count;
     }
 
     /// <summary>Reconciles a group with the copy of its bounds and counters at the start of a segment.</summary>
@@ -139,46 +140,46 @@ internal sealed class WalReplayer
         if (header.Type != RecordType.GroupStart)
             return;
         _groupStartCount++;
-        if (!Groups.TryGetValue(header.Group, out WalGroupIndex? group))
+        if (!Groups.TryGetValue(header.GroupId, out WalGroupIndex? group))
         {
-            group = GetOrAddGroup(header.Group);
+            group = GetOrAddGroup(header.GroupId);
             group.Reset(header.Tag);
             // Entries from before the oldest segment are not needed. Later entries that left no record are lost.
-            if (segment.Header.Sequence > OldestSegment && !Damage.IsEmpty)
+            if (segment.Header.Sequence > OldestSegment && !DamageCollector.IsEmpty)
                 AddLostEntries(segment, offset, group, header.Index + 1, header.Tag);
         }
-        else if ((int)(header.EntryCounter - group.EntryCounter) is > 0 and int lostCount && !Damage.IsEmpty)
+        else if ((int)(header.EntryCounter - group.EntryCounter) is > 0 and int lostEntryCount && !DamageCollector.IsEmpty)
         {
-            AddLostEntries(segment, offset, group, header.Tag - lostCount + 1, header.Tag);
+            AddLostEntries(segment, offset, group, header.Tag - lostEntryCount + 1, header.Tag);
         }
 
         group.ReleaseThrough(header.Index);
         group.EntryCounter = header.EntryCounter;
-        _damageCountAtLastCounterCheck[header.Group] = Damage.Count;
+        _damageCountAtLastCounterCheck[header.GroupId] = DamageCollector.Count;
     }
 
     /// <summary>Inserts holes for lost entries, so that reading them fails and later entries keep their indexes.</summary>
-    private void AddLostEntries(Segment segment, long offset, WalGroupIndex group, long first, long last)
+    private void AddLostEntries(Segment segment, long offset, WalGroupIndex group, long firstIndex, long lastIndex)
     {
-        first = Math.Max(first, group.IsEmpty ? 1 : group.First);
-        if (group.IsEmpty || first > group.Last + 1)
-            group.Reset(first - 1);
-        for (long index = first; index <= last; index++)
+        firstIndex = Math.Max(firstIndex, group.IsEmpty ? 1 : group.FirstIndex);
+        if (group.IsEmpty || firstIndex > group.LastIndex + 1)
+            group.Reset(firstIndex - 1);
+        for (long index = firstIndex; index <= lastIndex; index++)
             group.AddLostEntry(segment, index, offset, OldestSegment);
-        Damage.RecordLostEntries(group.Group, first, last);
+        DamageCollector.RecordLostEntries(group.GroupId, firstIndex, lastIndex);
     }
 
     private void SetState(WalGroupIndex group, ScannedRecord record)
     {
         group.State = record.Payload ?? [];
         group.StateCounter = record.Header.StateCounter;
-        Damage.MarkStateReplaced(group.Group);
+        DamageCollector.MarkStateReplaced(group.GroupId);
     }
 
     private void CheckStateCounter(WalGroupIndex group, uint stateCounter)
     {
-        if (stateCounter != group.StateCounter && !Damage.IsEmpty)
-            Damage.RecordLostState(group.Group);
+        if (stateCounter != group.StateCounter && !DamageCollector.IsEmpty)
+            DamageCollector.RecordLostState(group.GroupId);
         group.StateCounter = stateCounter;
     }
 

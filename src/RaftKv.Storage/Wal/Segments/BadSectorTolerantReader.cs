@@ -26,11 +26,11 @@ internal sealed class BadSectorTolerantReader(IStorageFile file)
             return;
         while (!destination.IsEmpty)
         {
-            long block = offset / BlockBytes;
-            int size = (int)Math.Min((block + 1) * BlockBytes - offset, destination.Length);
-            if (_unreadableBlocks.Contains(block) || !TryRead(offset, destination[..size]))
+            long blockIndex = offset / BlockBytes;
+            int size = (int)Math.Min((blockIndex + 1) * BlockBytes - offset, destination.Length);
+            if (_unreadableBlocks.Contains(blockIndex) || !TryRead(offset, destination[..size]))
             {
-                if (_unreadableBlocks.Add(block) && _unreadableBlocks.Count > UnreadableBlocksMax)
+                if (_unreadableBlocks.Add(blockIndex) && _unreadableBlocks.Count > UnreadableBlocksMax)
                     file.ReadExactly(offset, destination[..size]);
                 destination[..size].Fill(Filler);
             }

@@ -12,7 +12,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     private const int CopyBufferBytes = 1 << 20;
 
     private readonly Lock _gate = new();
-    private readonly List<string> _spares = [];
+    private readonly List<string> _spareFileNames = [];
     private readonly HashSet<string> _damagedFiles = [];
     private volatile bool _isLowOnSpace;
 
@@ -23,18 +23,18 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     public long FirstReusableSegment { get; private set; }
 
     /// <summary>Forgets the spare files, and keeps no segment up to the given one as a spare.</summary>
-    public void StopReusing(long through)
+    public void StopReusingSegments(long throughSequence)
     {
         lock (_gate)
         {
-            FirstReusableSegment = through + 1;
-            _spares.Clear();
+            FirstReusableSegment = throughSequence + 1;
+            _spareFileNames.Clear();
         }
     }
 
     /// <summary>Durably deletes the segment files outside an inclusive range. They must be closed, and must not be spares.</summary>
-    public void DeleteSegmentsOutside(long first, long last) =>
-        directory.DeleteAll(name => SegmentHeader.TryParseFileName(name, out long sequence) && (sequence < first || sequence > last));
+    public void DeleteSegmentsOutside(long firstSequence, long lastSequence) =>
+        directory.DeleteAll(name => SegmentHeader.TryParseFileName(name, out long sequence) && (sequence < firstSequence || sequence > lastSequence));
 
     /// <summary>Marks a damaged file to be deleted instead of reused, because the device may have caused the damage.</summary>
     public void MarkDamaged(string name)
@@ -50,9 +50,9 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         lock (_gate)
         {
             isReusable = !_damagedFiles.Remove(name) && string.CompareOrdinal(name, SegmentHeader.FileName(FirstReusableSegment)) >= 0;
-            if (isReusable && _spares.Count < options.SpareSegmentsMax)
+            if (isReusable && _spareFileNames.Count < options.SpareSegmentsMax)
             {
-                _spares.Add(name);
+                _spareFileNames.Add(name);
                 return;
             }
         }
@@ -67,7 +67,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
             lock (_gate)
             {
                 if (isReusable)
-                    _spares.Insert(0, name);
+                    _spareFileNames.Insert(0, name);
             }
         }
     }
@@ -87,9 +87,9 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
                 file.SetLength(length);
             _isLowOnSpace = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
             SegmentHeader header = new(identity, sequence, length);
-            byte[] area = new byte[SegmentHeader.HeaderAreaBytes + RecordHeader.Bytes];
-            header.Write(area.AsSpan(0, SegmentHeader.HeaderAreaBytes));
-            file.Write(0, area);
+            byte[] headerArea = new byte[SegmentHeader.HeaderAreaBytes + RecordHeader.SizeBytes];
+            header.Write(headerArea.AsSpan(0, SegmentHeader.HeaderAreaBytes));
+            file.Write(0, headerArea);
             FlushNewSegment(file);
             directory.Flush();
             return new Segment(header, file);
@@ -116,25 +116,26 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         if (directory.Exists(copyName) || !directory.Exists(name))
             return directory.Exists(copyName) ? copyName : null;
         string temporaryName = copyName + ".new";
-        using (IStorageFile from = directory.Open(name))
-        using (IStorageFile to = TemporaryFile.Create(directory, temporaryName))
+        using (IStorageFile sourceFile = directory.Open(name))
+        using (IStorageFile targetFile = TemporaryFile.Create(directory, temporaryName))
         {
-            BadSectorTolerantReader reader = new(from);
+            BadSectorTolerantReader reader = new(sourceFile);
             byte[] buffer = new byte[CopyBufferBytes];
-            for (long offset = 0; offset < from.Length; offset += CopyBufferBytes)
+            for (long offset = 0; offset < sourceFile.Length; offset += CopyBufferBytes)
             {
-                Span<byte> part = buffer.AsSpan(0, (int)Math.Min(CopyBufferBytes, from.Length - offset));
-                reader.Read(offset, part);
-                to.Write(offset, part);
+                Span<byte> chunk = buffer.AsSpan(0, (int)Math.Min(CopyBufferBytes, sourceFile.Length - offset));
+                reader.Read(offset, chunk);
+                targetFile.Write(offset, chunk);
             }
-            to.Flush();
+            targetFile.Flush();
         }
         TemporaryFile.Commit(directory, temporaryName, copyName, overwrite: false);
         return copyName;
     }
 
-    /// <inheritdoc cref="WriteAheadLog.DeleteDamaged"/>
-    public IReadOnlyList<string> DeleteDamaged() => directory.DeleteAll(static name => name.Contains(DamagedCopySuffix, StringComparison.Ordinal));
+    /// <inheritdoc cref="WriteAheadLog.DeleteDamagedSegments"/>
+    public IReadOnlyList<string> DeleteDamagedCopies() =>
+        directory.DeleteAll(static name => name.Contains(DamagedCopySuffix, StringComparison.Ordinal));
 
     public static long GenerateIdentity()
     {
@@ -151,36 +152,36 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         {
             file.Flush();
         }
-        catch (StorageFailedException error) when (error.InnerException is StorageFullException full)
+        catch (StorageFailedException error) when (error.InnerException is StorageFullException diskFullError)
         {
-            throw new StorageFullException(full.Message, error);
+            throw new StorageFullException(diskFullError.Message, error);
         }
     }
 
     private IStorageFile OpenForReuse(string name)
     {
-        string? spare;
+        string? spareName;
         lock (_gate)
         {
             bool exists = directory.Exists(name);
             if (exists)
-                _spares.Remove(name);
-            spare = exists ? name : _spares.LastOrDefault();
+                _spareFileNames.Remove(name);
+            spareName = exists ? name : _spareFileNames.LastOrDefault();
         }
 
-        if (spare == name)
+        if (spareName == name)
             return directory.Open(name);
-        return spare is not null && TryTakeSpare(spare, name) ? directory.Open(name) : directory.Create(name);
+        return spareName is not null && TryTakeSpare(spareName, name) ? directory.Open(name) : directory.Create(name);
     }
 
     // Renames a spare file, or returns false if another program, such as a backup agent, has it open. The caller then creates a new file, and the
     // busy spare is tried last in future.
-    private bool TryTakeSpare(string spare, string name)
+    private bool TryTakeSpare(string spareName, string name)
     {
         bool isTaken = true;
         try
         {
-            directory.RenameNew(spare, name);
+            directory.RenameNew(spareName, name);
         }
         catch (StorageIoException error) when (IsBusy(error))
         {
@@ -189,9 +190,9 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
 
         lock (_gate)
         {
-            _spares.Remove(spare);
+            _spareFileNames.Remove(spareName);
             if (!isTaken)
-                _spares.Insert(0, spare);
+                _spareFileNames.Insert(0, spareName);
         }
 
         return isTaken;

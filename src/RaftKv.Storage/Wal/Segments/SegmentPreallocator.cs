@@ -27,7 +27,7 @@ internal sealed class SegmentPreallocator(SegmentFileManager files, long identit
         if (_isDiskFull && !_isRetryRequested)
             return;
         if (_isDiskFull)
-            Wait();
+            WaitForPreparation();
         if (_preparedSegment is not null || _prepareThread is not null || _failure is not null)
             return;
         _isRetryRequested = false;
@@ -46,17 +46,17 @@ internal sealed class SegmentPreallocator(SegmentFileManager files, long identit
     /// <exception cref="StorageFailedException">A flush failed, in this call or in the background.</exception>
     public Segment Take(long sequence, long neededBytes)
     {
-        Wait();
+        WaitForPreparation();
         if (_failure is not null)
             throw new StorageFailedException(_failure.Message, _failure);
-        Segment? ready = _preparedSegment;
+        Segment? preparedSegment = _preparedSegment;
         _preparedSegment = null;
-        if (ready is not null && ready.Header.FileBytes >= neededBytes)
-            return ready;
-        ready?.Dispose();
-        Segment created = files.Prepare(identity, sequence, neededBytes);
+        if (preparedSegment is not null && preparedSegment.Header.FileBytes >= neededBytes)
+            return preparedSegment;
+        preparedSegment?.Dispose();
+        Segment newSegment = files.Prepare(identity, sequence, neededBytes);
         _isDiskFull = false;
-        return created;
+        return newSegment;
     }
 
     /// <summary>Puts back a segment that was taken, if switching to it failed.</summary>
@@ -65,14 +65,14 @@ internal sealed class SegmentPreallocator(SegmentFileManager files, long identit
     /// <summary>Closes the prepared segment, if there is one. Its file stays.</summary>
     public void Discard()
     {
-        Wait();
+        WaitForPreparation();
         _preparedSegment?.Dispose();
         _preparedSegment = null;
     }
 
     public void Dispose() => Discard();
 
-    private void Wait()
+    private void WaitForPreparation()
     {
         _prepareThread?.Join();
         _prepareThread = null;

@@ -22,22 +22,22 @@ internal sealed class FlushCountFile : IDisposable
     private const int RecordBytes = 20;
 
     private readonly IStorageDirectory _directory;
-    private readonly long _identity;
+    private readonly long _logIdentity;
     private IStorageFile? _file;
     private bool _hasWritten;
 
     // The block with the older record, which the next flushed record overwrites.
-    private int _olderBlock;
+    private int _olderBlockIndex;
 
     /// <summary>Reads the record for a log. A missing or damaged file, or a file of another log, counts as 0 flushes.</summary>
     public FlushCountFile(IStorageDirectory directory, long identity)
     {
-        (_directory, _identity) = (directory, identity);
+        (_directory, _logIdentity) = (directory, identity);
         if (!directory.Exists(FileName))
             return;
         using IStorageFile file = directory.Open(FileName);
-        long[] counts = [.. Enumerable.Range(0, BlockCount).Select(block => Read(file, block))];
-        (FlushCount, _olderBlock) = (counts.Max(), counts[0] <= counts[1] ? 0 : 1);
+        long[] flushCounts = [.. Enumerable.Range(0, BlockCount).Select(block => Read(file, block))];
+        (FlushCount, _olderBlockIndex) = (flushCounts.Max(), flushCounts[0] <= flushCounts[1] ? 0 : 1);
     }
 
     /// <summary>How many flushes the store is known to have completed.</summary>
@@ -51,14 +51,14 @@ internal sealed class FlushCountFile : IDisposable
         _file ??= Open();
         bool shouldFlushFile = !_hasWritten || flushCount % RecordsPerFileFlush == 0;
         Span<byte> record = stackalloc byte[RecordBytes];
-        BinaryPrimitives.WriteInt64LittleEndian(record[4..], _identity);
+        BinaryPrimitives.WriteInt64LittleEndian(record[4..], _logIdentity);
         BinaryPrimitives.WriteInt64LittleEndian(record[12..], flushCount);
         BinaryPrimitives.WriteUInt32LittleEndian(record, Crc32C.Compute(record[4..]));
-        _file.Write((shouldFlushFile ? _olderBlock : BlockCount - 1) * BlockBytes, record);
+        _file.Write((shouldFlushFile ? _olderBlockIndex : BlockCount - 1) * BlockBytes, record);
         if (shouldFlushFile)
         {
             _file.Flush();
-            _olderBlock = 1 - _olderBlock;
+            _olderBlockIndex = 1 - _olderBlockIndex;
         }
         (FlushCount, _hasWritten) = (flushCount, true);
     }
@@ -89,7 +89,7 @@ internal sealed class FlushCountFile : IDisposable
         Span<byte> record = stackalloc byte[RecordBytes];
         file.ReadExactly(block * BlockBytes, record);
         bool isValid = BinaryPrimitives.ReadUInt32LittleEndian(record) == Crc32C.Compute(record[4..])
-            && BinaryPrimitives.ReadInt64LittleEndian(record[4..]) == _identity;
+            && BinaryPrimitives.ReadInt64LittleEndian(record[4..]) == _logIdentity;
         return isValid ? BinaryPrimitives.ReadInt64LittleEndian(record[12..]) : 0;
     }
 }

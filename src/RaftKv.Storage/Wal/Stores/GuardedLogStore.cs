@@ -20,9 +20,9 @@ internal sealed class GuardedLogStore(ILogStore store)
     /// <returns>How many of the flushes in the mark the store has lost.</returns>
     public long StartCountingFlushes(FlushCountFile flushCountFile)
     {
-        long storedFlushes = LogStoreCodec.ReadFlushCount(ReadHardState(LogStoreCodec.FlushCountGroupId));
-        (_flushCountFile, _flushCount) = (flushCountFile, Math.Max(storedFlushes, flushCountFile.FlushCount));
-        return _flushCount - storedFlushes;
+        long storedFlushCount = LogStoreCodec.ReadFlushCount(ReadHardState(LogStoreCodec.FlushCountGroupId));
+        (_flushCountFile, _flushCount) = (flushCountFile, Math.Max(storedFlushCount, flushCountFile.FlushCount));
+        return _flushCount - storedFlushCount;
     }
 
     /// <summary>Runs an action that changes the store, and then flushes.</summary>
@@ -32,22 +32,22 @@ internal sealed class GuardedLogStore(ILogStore store)
         change();
         if (_flushCountFile is not null)
             WriteHardState(LogStoreCodec.FlushCountGroupId, LogStoreCodec.WriteFlushCount(++_flushCount));
-        Call(nameof(store.Flush), store.Flush);
+        CallStore(nameof(store.Flush), store.Flush);
         RecordFlush();
         if (_recordBuffer.Length > RetainedBufferBytesMax)
             _recordBuffer = [];
     }
 
-    public void Append(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
+    public void Append(long groupId, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         ThrowIfFailed();
         int bytes = LogStoreCodec.EntryBytes(payload.Length);
         if (_recordBuffer.Length < bytes)
             _recordBuffer = new byte[bytes];
-        LogStoreCodec.WriteEntry(_recordBuffer.AsSpan(0, bytes), group, index, tag, kind, payload);
+        LogStoreCodec.WriteEntry(_recordBuffer.AsSpan(0, bytes), groupId, index, tag, kind, payload);
         try
         {
-            store.Append(group, index, _recordBuffer.AsSpan(0, bytes));
+            store.Append(groupId, index, _recordBuffer.AsSpan(0, bytes));
         }
         catch (Exception e)
         {
@@ -55,25 +55,25 @@ internal sealed class GuardedLogStore(ILogStore store)
         }
     }
 
-    public void Truncate(long group, long first) => Call(nameof(store.Truncate), () => store.Truncate(group, first));
+    public void Truncate(long groupId, long firstIndex) => CallStore(nameof(store.Truncate), () => store.Truncate(groupId, firstIndex));
 
-    public void Release(long group, long last) => Call(nameof(store.Release), () => store.Release(group, last));
+    public void Release(long groupId, long lastIndex) => CallStore(nameof(store.Release), () => store.Release(groupId, lastIndex));
 
     public void EraseRemoved()
     {
         if (store is IErasableLogStore erasable)
-            Call(nameof(erasable.EraseRemoved), erasable.EraseRemoved);
+            CallStore(nameof(erasable.EraseRemoved), erasable.EraseRemoved);
     }
 
-    public void WriteHardState(long group, byte[] record) => Call(nameof(store.WriteHardState), () => store.WriteHardState(group, record));
+    public void WriteHardState(long groupId, byte[] record) => CallStore(nameof(store.WriteHardState), () => store.WriteHardState(groupId, record));
 
     /// <summary>Returns a group's hard state: null if there is none, or empty if the store reports it as damaged.</summary>
-    public byte[]? ReadHardState(long group)
+    public byte[]? ReadHardState(long groupId)
     {
         ThrowIfFailed();
         try
         {
-            return store.ReadHardState(group);
+            return store.ReadHardState(groupId);
         }
         catch (InvalidDataException)
         {
@@ -87,25 +87,25 @@ internal sealed class GuardedLogStore(ILogStore store)
 
     /// <summary>Passes intact entries to a callback, in order, until the callback returns false.</summary>
     /// <returns>The index of the first missing or damaged entry, or null if there was none.</returns>
-    public long? Read(long group, long first, long last, Func<WalEntry, bool> onEntry)
+    public long? Read(long groupId, long firstIndex, long lastIndex, Func<WalEntry, bool> onEntry)
     {
         ThrowIfFailed();
-        long next = first;
+        long nextIndex = firstIndex;
         try
         {
-            foreach (byte[] record in store.Read(group, first, last))
+            foreach (byte[] record in store.Read(groupId, firstIndex, lastIndex))
             {
-                if (LogStoreCodec.ReadEntry(record, group, next) is not { } entry)
+                if (LogStoreCodec.ReadEntry(record, groupId, nextIndex) is not { } entry)
                     break;
-                if (!onEntry(entry) || next == last)
+                if (!onEntry(entry) || nextIndex == lastIndex)
                     return null;
-                next++;
+                nextIndex++;
             }
-            return next;
+            return nextIndex;
         }
         catch (InvalidDataException)
         {
-            return next;
+            return nextIndex;
         }
         catch (Exception e)
         {
@@ -126,7 +126,7 @@ internal sealed class GuardedLogStore(ILogStore store)
         }
     }
 
-    private void Call(string method, Action call)
+    private void CallStore(string method, Action call)
     {
         ThrowIfFailed();
         try

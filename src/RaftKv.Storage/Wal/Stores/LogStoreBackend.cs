@@ -18,13 +18,13 @@ internal sealed class LogStoreBackend : ILogBackend
     private bool _disposed;
 
     private LogStoreBackend(GuardedLogStore store, long identity, Dictionary<long, LogStoreGroupState> groups, WalRecoveryReport recovery) =>
-        (_store, Identity, _groups, Recovery) = (store, identity, new(groups), recovery);
+        (_store, LogIdentity, _groups, RecoveryReport) = (store, identity, new(groups), recovery);
 
-    public WalRecoveryReport Recovery { get; }
+    public WalRecoveryReport RecoveryReport { get; }
 
-    public long Identity { get; }
+    public long LogIdentity { get; }
 
-    public IReadOnlyList<long> Groups => [.. _groups.Keys.Order()];
+    public IReadOnlyList<long> GroupIds => [.. _groups.Keys.Order()];
 
     // Always true, because a store reports a full disk only by throwing.
     public bool HasRoom => true;
@@ -56,9 +56,9 @@ internal sealed class LogStoreBackend : ILogBackend
         GuardedLogStore store = new(logStore);
         store.ApplyAndFlush(() =>
         {
-            foreach (long group in source?.Groups ?? [])
-                Copy(source!, group, store);
-            store.WriteHardState(LogStoreCodec.ManifestGroupId, LogStoreCodec.WriteManifest(identity, source?.Groups ?? []));
+            foreach (long group in source?.GroupIds ?? [])
+                CopyGroup(source!, group, store);
+            store.WriteHardState(LogStoreCodec.ManifestGroupId, LogStoreCodec.WriteManifest(identity, source?.GroupIds ?? []));
         });
     }
 
@@ -72,47 +72,47 @@ internal sealed class LogStoreBackend : ILogBackend
         }
     }
 
-    public long FirstIndex(long group) => GetGroupOrEmpty(group).FirstIndex;
+    public long FirstIndex(long groupId) => GetGroupOrEmpty(groupId).FirstIndex;
 
-    public long LastIndex(long group) => GetGroupOrEmpty(group).LastIndex;
+    public long LastIndex(long groupId) => GetGroupOrEmpty(groupId).LastIndex;
 
-    public long Tag(long group, long index) => RequireRange(group, index, index).TagAt(index);
+    public long TagAt(long groupId, long index) => RequireRange(groupId, index, index).TagAt(index);
 
-    public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long group) => [.. GetGroupOrEmpty(group).TagRuns];
+    public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long groupId) => [.. GetGroupOrEmpty(groupId).TagRuns];
 
-    public ReadOnlyMemory<byte> State(long group) => GetGroupOrEmpty(group).State;
+    public ReadOnlyMemory<byte> GetState(long groupId) => GetGroupOrEmpty(groupId).State;
 
-    public int Read(long group, long first, long last, long maxBytes, List<WalEntry> into)
+    public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)
     {
-        (int initialCount, long bytes) = (into.Count, 0);
+        (int initialCount, long bytes) = (destination.Count, 0);
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
-            RequireRange(group, first, last);
-            return _store.Read(group, first, last, AddEntry) is { } lostIndex
-                ? throw new StorageCorruptException(_store.Name, lostIndex, LogStoreScanner.DescribeLoss(group, lostIndex, lostIndex))
-                : into.Count - initialCount;
+            RequireRange(groupId, firstIndex, lastIndex);
+            return _store.Read(groupId, firstIndex, lastIndex, AddEntry) is { } lostIndex
+                ? throw new StorageCorruptException(_store.Name, lostIndex, LogStoreScanner.DescribeLoss(groupId, lostIndex, lostIndex))
+                : destination.Count - initialCount;
         }
 
         bool AddEntry(WalEntry entry)
         {
             bytes += entry.Payload.Length;
-            if (bytes <= maxBytes || entry.Index == first)
-                into.Add(entry);
+            if (bytes <= maxBytes || entry.Index == firstIndex)
+                destination.Add(entry);
             return bytes <= maxBytes;
         }
     }
 
-    public void Release(long group, long throughIndex)
+    public void Release(long groupId, long throughIndex)
     {
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
-            if (throughIndex < GetGroupOrEmpty(group).FirstIndex)
+            if (throughIndex < GetGroupOrEmpty(groupId).FirstIndex)
                 return;
-            LogStoreGroupState released = CopyForUpdate(group);
-            released.Release(throughIndex);
-            Commit(new() { [group] = released }, () => _store.Release(group, throughIndex));
+            LogStoreGroupState updatedGroup = CopyForUpdate(groupId);
+            updatedGroup.Release(throughIndex);
+            Commit(new() { [groupId] = updatedGroup }, () => _store.Release(groupId, throughIndex));
         }
     }
 
@@ -144,13 +144,13 @@ internal sealed class LogStoreBackend : ILogBackend
         }
     }
 
-    private static void Copy(ILogBackend source, long groupId, GuardedLogStore store)
+    private static void CopyGroup(ILogBackend source, long groupId, GuardedLogStore store)
     {
-        LogStoreGroupState group = new(source.FirstIndex(groupId), source.State(groupId));
+        LogStoreGroupState group = new(source.FirstIndex(groupId), source.GetState(groupId));
         List<WalEntry> entries = [];
-        for (long last = source.LastIndex(groupId); group.LastIndex < last; entries.Clear())
+        for (long lastIndex = source.LastIndex(groupId); group.LastIndex < lastIndex; entries.Clear())
         {
-            source.Read(groupId, group.LastIndex + 1, last, CopyBatchBytes, entries);
+            source.Read(groupId, group.LastIndex + 1, lastIndex, CopyBatchBytes, entries);
             foreach (WalEntry entry in entries)
             {
                 store.Append(groupId, entry.Index, entry.Tag, entry.Kind, entry.Payload.Span);
@@ -160,83 +160,84 @@ internal sealed class LogStoreBackend : ILogBackend
         store.WriteHardState(groupId, LogStoreCodec.WriteState(groupId, group));
     }
 
-    private static RecordHeader ReadNextRecord(ref ReadOnlySpan<byte> rest, out ReadOnlySpan<byte> payload)
+    private static RecordHeader ReadNextRecord(ref ReadOnlySpan<byte> remainingBytes, out ReadOnlySpan<byte> payload)
     {
-        RecordHeader header = RecordHeader.Read(rest);
-        payload = rest.Slice(RecordHeader.Bytes, header.PayloadLength);
-        rest = rest[header.RecordSize..];
+        RecordHeader header = RecordHeader.Read(remainingBytes);
+        payload = remainingBytes.Slice(RecordHeader.SizeBytes, header.PayloadLength);
+        remainingBytes = remainingBytes[header.RecordSize..];
         return header;
     }
 
-    private LogStoreGroupState GetGroupOrEmpty(long group) => _groups.GetValueOrDefault(group, LogStoreGroupState.Empty);
+    private LogStoreGroupState GetGroupOrEmpty(long groupId) => _groups.GetValueOrDefault(groupId, LogStoreGroupState.Empty);
 
     private LogStoreGroupState CopyForUpdate(long group) =>
         group is not (LogStoreCodec.ManifestGroupId or LogStoreCodec.FlushCountGroupId)
             ? GetGroupOrEmpty(group).Copy()
             : throw new ArgumentException($"Group {group} is reserved for the log itself.", nameof(group));
 
-    private LogStoreGroupState RequireRange(long group, long first, long last)
+    private LogStoreGroupState RequireRange(long groupId, long first, long lastIndex)
     {
-        LogStoreGroupState found = GetGroupOrEmpty(group);
-        if (first >= found.FirstIndex && last <= found.LastIndex && first <= last)
-            return found;
+        LogStoreGroupState groupState = GetGroupOrEmpty(groupId);
+        if (first >= groupState.FirstIndex && lastIndex <= groupState.LastIndex && first <= lastIndex)
+            return groupState;
         throw new ArgumentOutOfRangeException(
-            nameof(first), $"Group {group} has entries {found.FirstIndex} to {found.LastIndex}, but entries {first} to {last} were requested.");
+            nameof(first),
+            $"Group {groupId} has entries {groupState.FirstIndex} to {groupState.LastIndex}, but entries {first} to {lastIndex} were requested.");
     }
 
     // Computes the groups' state after a batch. An invalid batch is rejected here, before the store is changed.
     private Dictionary<long, LogStoreGroupState> ComputeGroupsAfter(WalBatch batch)
     {
-        Dictionary<long, LogStoreGroupState> changed = [];
-        for (ReadOnlySpan<byte> rest = batch.EncodedWithTerminator[..batch.EncodedBytes]; !rest.IsEmpty;)
+        Dictionary<long, LogStoreGroupState> changedGroups = [];
+        for (ReadOnlySpan<byte> remainingBytes = batch.EncodedWithTerminator[..batch.EncodedBytes]; !remainingBytes.IsEmpty;)
         {
-            RecordHeader header = ReadNextRecord(ref rest, out ReadOnlySpan<byte> payload);
+            RecordHeader header = ReadNextRecord(ref remainingBytes, out ReadOnlySpan<byte> payload);
             if (header.Type == RecordType.Repair || (header.Flags & RecordFlags.Compressed) != 0)
             {
                 throw new ArgumentException(
                     "A custom log store does not support repairs, or batches that another log has compressed.", nameof(batch));
             }
-            if (!changed.TryGetValue(header.Group, out LogStoreGroupState? group))
-                changed[header.Group] = group = CopyForUpdate(header.Group);
+            if (!changedGroups.TryGetValue(header.GroupId, out LogStoreGroupState? group))
+                changedGroups[header.GroupId] = group = CopyForUpdate(header.GroupId);
             if (header.Type == RecordType.State)
                 group.State = payload.ToArray();
             else
                 group.Add(header.Index, header.Tag);
         }
-        return changed;
+        return changedGroups;
     }
 
     private void WriteEntries(WalBatch batch)
     {
         Dictionary<long, long> lastIndexes = [];
-        for (ReadOnlySpan<byte> rest = batch.EncodedWithTerminator[..batch.EncodedBytes]; !rest.IsEmpty;)
+        for (ReadOnlySpan<byte> remainingBytes = batch.EncodedWithTerminator[..batch.EncodedBytes]; !remainingBytes.IsEmpty;)
         {
-            RecordHeader header = ReadNextRecord(ref rest, out ReadOnlySpan<byte> payload);
+            RecordHeader header = ReadNextRecord(ref remainingBytes, out ReadOnlySpan<byte> payload);
             if (header.Type != RecordType.Entry)
                 continue;
-            if (header.Index <= (lastIndexes.TryGetValue(header.Group, out long end) ? end : LastIndex(header.Group)))
-                _store.Truncate(header.Group, header.Index);
-            _store.Append(header.Group, header.Index, header.Tag, header.Kind, payload);
-            lastIndexes[header.Group] = header.Index;
+            if (header.Index <= (lastIndexes.TryGetValue(header.GroupId, out long lastWrittenIndex) ? lastWrittenIndex : LastIndex(header.GroupId)))
+                _store.Truncate(header.GroupId, header.Index);
+            _store.Append(header.GroupId, header.Index, header.Tag, header.Kind, payload);
+            lastIndexes[header.GroupId] = header.Index;
         }
     }
 
-    private void Commit(Dictionary<long, LogStoreGroupState> changed, Action changeEntries)
+    private void Commit(Dictionary<long, LogStoreGroupState> changedGroups, Action changeEntries)
     {
         _store.ApplyAndFlush(() =>
         {
-            foreach (long groupId in changed.Keys.Where(groupId => GetGroupOrEmpty(groupId).MayHaveOrphanEntries))
+            foreach (long groupId in changedGroups.Keys.Where(groupId => GetGroupOrEmpty(groupId).MayHaveOrphanEntries))
                 _store.Truncate(groupId, 1);
             changeEntries();
-            foreach ((long groupId, LogStoreGroupState group) in changed)
+            foreach ((long groupId, LogStoreGroupState group) in changedGroups)
                 _store.WriteHardState(groupId, LogStoreCodec.WriteState(groupId, group));
-            if (!changed.Keys.All(_groups.ContainsKey))
+            if (!changedGroups.Keys.All(_groups.ContainsKey))
             {
                 _store.WriteHardState(
-                    LogStoreCodec.ManifestGroupId, LogStoreCodec.WriteManifest(Identity, [.. _groups.Keys.Union(changed.Keys).Order()]));
+                    LogStoreCodec.ManifestGroupId, LogStoreCodec.WriteManifest(LogIdentity, [.. _groups.Keys.Union(changedGroups.Keys).Order()]));
             }
         });
-        foreach ((long groupId, LogStoreGroupState group) in changed)
+        foreach ((long groupId, LogStoreGroupState group) in changedGroups)
             _groups[groupId] = group;
     }
 }

@@ -21,16 +21,16 @@ internal static class LogStoreCodec
 
     public static int EntryBytes(int payloadBytes) => EntryHeaderBytes + payloadBytes;
 
-    public static void WriteEntry(Span<byte> record, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
+    public static void WriteEntry(Span<byte> record, long groupId, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         BinaryPrimitives.WriteInt64LittleEndian(record[ChecksumBytes..], tag);
         record[EntryHeaderBytes - 1] = kind;
         payload.CopyTo(record[EntryHeaderBytes..]);
-        WriteChecksum(record, group, index);
+        WriteChecksum(record, groupId, index);
     }
 
     /// <summary>Decodes an entry. Returns null if the record is damaged or belongs elsewhere.</summary>
-    public static WalEntry? ReadEntry(byte[]? record, long group, long index) => IsIntact(record, EntryHeaderBytes, group, index)
+    public static WalEntry? ReadEntry(byte[]? record, long groupId, long index) => IsIntact(record, EntryHeaderBytes, groupId, index)
         ? new WalEntry(index, ReadInt64(record, ChecksumBytes), record![EntryHeaderBytes - 1], record.AsMemory(EntryHeaderBytes))
         : null;
 
@@ -44,18 +44,18 @@ internal static class LogStoreCodec
     }
 
     /// <inheritdoc cref="ReadEntry"/>
-    public static (long First, long Last, ReadOnlyMemory<byte> State)? ReadState(byte[]? record, long group) =>
-        IsIntact(record, StateHeaderBytes, group, 0)
+    public static (long First, long Last, ReadOnlyMemory<byte> State)? ReadState(byte[]? record, long groupId) =>
+        IsIntact(record, StateHeaderBytes, groupId, 0)
             ? (ReadInt64(record, ChecksumBytes), ReadInt64(record, ChecksumBytes + 8), record.AsMemory(StateHeaderBytes))
             : null;
 
-    public static byte[] WriteManifest(long identity, IReadOnlyList<long> groups)
+    public static byte[] WriteManifest(long identity, IReadOnlyList<long> groupIds)
     {
-        byte[] record = new byte[ManifestHeaderBytes + (groups.Count * sizeof(long))];
+        byte[] record = new byte[ManifestHeaderBytes + (groupIds.Count * sizeof(long))];
         record[ChecksumBytes] = Version;
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes + 1), identity);
-        for (int i = 0; i < groups.Count; i++)
-            BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ManifestHeaderBytes + (i * sizeof(long))), groups[i]);
+        for (int i = 0; i < groupIds.Count; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ManifestHeaderBytes + (i * sizeof(long))), groupIds[i]);
         WriteChecksum(record, ManifestGroupId, 0);
         return record;
     }
@@ -70,10 +70,10 @@ internal static class LogStoreCodec
             [.. slots.Select(i => ReadInt64(record, ManifestHeaderBytes + (i * 8)))]);
     }
 
-    public static byte[] WriteFlushCount(long flushes)
+    public static byte[] WriteFlushCount(long flushCount)
     {
         byte[] record = new byte[ChecksumBytes + sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes), flushes);
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes), flushCount);
         WriteChecksum(record, FlushCountGroupId, 0);
         return record;
     }
@@ -84,17 +84,17 @@ internal static class LogStoreCodec
 
     private static long ReadInt64(ReadOnlySpan<byte> record, int offset) => BinaryPrimitives.ReadInt64LittleEndian(record[offset..]);
 
-    private static void WriteChecksum(Span<byte> record, long group, long index) =>
-        BinaryPrimitives.WriteUInt32LittleEndian(record, Checksum(record, group, index));
+    private static void WriteChecksum(Span<byte> record, long groupId, long index) =>
+        BinaryPrimitives.WriteUInt32LittleEndian(record, Checksum(record, groupId, index));
 
-    private static bool IsIntact(ReadOnlySpan<byte> record, int headerBytes, long group, long index) =>
-        record.Length >= headerBytes && BinaryPrimitives.ReadUInt32LittleEndian(record) == Checksum(record, group, index);
+    private static bool IsIntact(ReadOnlySpan<byte> record, int headerBytes, long groupId, long index) =>
+        record.Length >= headerBytes && BinaryPrimitives.ReadUInt32LittleEndian(record) == Checksum(record, groupId, index);
 
-    private static uint Checksum(ReadOnlySpan<byte> record, long group, long index)
+    private static uint Checksum(ReadOnlySpan<byte> record, long groupId, long index)
     {
-        Span<byte> location = stackalloc byte[2 * sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(location, group);
-        BinaryPrimitives.WriteInt64LittleEndian(location[sizeof(long)..], index);
-        return Crc32C.Compute(Crc32C.Compute(location), record[ChecksumBytes..]);
+        Span<byte> groupAndIndexBytes = stackalloc byte[2 * sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(groupAndIndexBytes, groupId);
+        BinaryPrimitives.WriteInt64LittleEndian(groupAndIndexBytes[sizeof(long)..], index);
+        return Crc32C.Compute(Crc32C.Compute(groupAndIndexBytes), record[ChecksumBytes..]);
     }
 }

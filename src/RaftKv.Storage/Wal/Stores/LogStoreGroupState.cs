@@ -3,14 +3,14 @@ namespace RaftKv.Storage.Wal;
 /// <summary>
 /// The in-memory state of a group in an <see cref="ILogStore"/>. An instance is never modified after it is published; changes go to a copy.
 /// </summary>
-internal sealed class LogStoreGroupState(long first, ReadOnlyMemory<byte> state)
+internal sealed class LogStoreGroupState(long firstIndex, ReadOnlyMemory<byte> state)
 {
     private List<(long FirstIndex, long Tag)> _tagRuns = [];
 
-    public long FirstIndex { get; private set; } = first;
+    public long FirstIndex { get; private set; } = firstIndex;
 
     /// <summary>One before <see cref="FirstIndex"/> when there is no entry.</summary>
-    public long LastIndex { get; private set; } = first - 1;
+    public long LastIndex { get; private set; } = firstIndex - 1;
 
     public ReadOnlyMemory<byte> State { get; set; } = state;
 
@@ -42,9 +42,11 @@ internal sealed class LogStoreGroupState(long first, ReadOnlyMemory<byte> state)
     }
 
     /// <summary>Releases the entries through an index, which must not be released already.</summary>
-    public void Release(long through)
+    public void Release(long throughIndex)
     {
-        _tagRuns = through >= LastIndex ? [] : [(through + 1, TagAt(through + 1)), .. _tagRuns.Where(run => run.FirstIndex > through + 1)];
-        (FirstIndex, LastIndex) = (through + 1, Math.Max(LastIndex, through));
+        _tagRuns = throughIndex >= LastIndex
+            ? []
+            : [(throughIndex + 1, TagAt(throughIndex + 1)), .. _tagRuns.Where(run => run.FirstIndex > throughIndex + 1)];
+        (FirstIndex, LastIndex) = (throughIndex + 1, Math.Max(LastIndex, throughIndex));
     }
 }

@@ -10,8 +10,9 @@ internal sealed class LogStoreScanner(GuardedLogStore store)
     public WalRecoveryReport Report =>
         new() { Damage = _damage, DoubtfulGroups = [.. _groupsWithPossibleLoss.Distinct().Order()], MayLackGroups = _hasLostFlushes };
 
-    public static string DescribeLoss(long group, long first, long last) =>
-        (first == last ? $"entry {first} of group {group} is" : $"entries {first} to {last} of group {group} are") + " missing or damaged";
+    public static string DescribeLoss(long group, long firstIndex, long lastIndex) =>
+        (firstIndex == lastIndex ? $"entry {firstIndex} of group {group} is" : $"entries {firstIndex} to {lastIndex} of group {group} are")
+            + " missing or damaged";
 
     /// <summary>The log's identity and its groups; null when the store holds no log.</summary>
     /// <exception cref="StorageException">The list of groups cannot be read.</exception>
@@ -19,11 +20,11 @@ internal sealed class LogStoreScanner(GuardedLogStore store)
     {
         if (store.ReadHardState(LogStoreCodec.ManifestGroupId) is not { } record)
             return null;
-        (byte version, long identity, long[] groups) = LogStoreCodec.ReadManifest(record)
+        (byte version, long identity, long[] groupIds) = LogStoreCodec.ReadManifest(record)
             ?? throw new StorageCorruptException(
                 store.Name, 0, $"the list of groups, the hard state of group {LogStoreCodec.ManifestGroupId}, is damaged");
         if (version == LogStoreCodec.Version)
-            return (identity, groups);
+            return (identity, groupIds);
         string description = $"the log has format {version}, but this version reads format {LogStoreCodec.Version}";
         throw new WalFormatException(new WalDamage(WalDamageKind.NewerFormat, store.Name, 0, 0, description, [], false));
     }
@@ -31,31 +32,31 @@ internal sealed class LogStoreScanner(GuardedLogStore store)
     /// <summary>
     /// Compares the store's flush count with the recorded one. If the store has lost flushes, any group may lack entries or have an old hard state.
     /// </summary>
-    public void CheckFlushCount(FlushCountFile flushCountFile, long[] groups)
+    public void CheckFlushCount(FlushCountFile flushCountFile, long[] groupIds)
     {
-        if (store.StartCountingFlushes(flushCountFile) is not (> 0 and var lost))
+        if (store.StartCountingFlushes(flushCountFile) is not (> 0 and var lostFlushCount))
             return;
         _hasLostFlushes = true;
-        _groupsWithPossibleLoss.AddRange(groups);
+        _groupsWithPossibleLoss.AddRange(groupIds);
         string description =
-            $"its last {lost} of the {flushCountFile.FlushCount} flushes that {flushCountFile.Path} records are lost; to continue without them, "
-            + "delete that file";
+            $"its last {lostFlushCount} of the {flushCountFile.FlushCount} flushes that {flushCountFile.Path} records are lost; "
+            + "to continue without them, delete that file";
         _damage.Add(new WalDamage(WalDamageKind.Records, store.Name, 0, 0, description, [], LossIsKnown: false));
     }
 
     public LogStoreGroupState ReadGroup(long groupId)
     {
-        if (LogStoreCodec.ReadState(store.ReadHardState(groupId), groupId) is not var (first, last, state))
+        if (LogStoreCodec.ReadState(store.ReadHardState(groupId), groupId) is not var (firstIndex, lastIndex, state))
         {
             _groupsWithPossibleLoss.Add(groupId);
             AddDamage(0, $"the hard state of group {groupId} is missing or damaged", new WalLoss(groupId, 1, 0, State: true));
             return new LogStoreGroupState(1, default) { MayHaveOrphanEntries = true };
         }
-        LogStoreGroupState group = new(first, state);
-        while (group.LastIndex < last && store.Read(groupId, group.LastIndex + 1, last, AddEntry) is { } lost)
+        LogStoreGroupState group = new(firstIndex, state);
+        while (group.LastIndex < lastIndex && store.Read(groupId, group.LastIndex + 1, lastIndex, AddEntry) is { } lostIndex)
         {
-            group.Add(lost, WriteAheadLog.UnknownTag);
-            RecordLostEntry(groupId, lost);
+            group.Add(lostIndex, WriteAheadLog.UnknownTag);
+            RecordLostEntry(groupId, lostIndex);
         }
         return group;
 
@@ -69,13 +70,13 @@ internal sealed class LogStoreScanner(GuardedLogStore store)
     // Records a lost entry. Consecutive entries are combined into one finding.
     private void RecordLostEntry(long group, long index)
     {
-        long first = index;
-        if (_damage is [.., { Lost: [var previous] }] && previous.Group == group && previous.LastIndex == index - 1)
+        long firstIndex = index;
+        if (_damage is [.., { Lost: [var previousLoss] }] && previousLoss.Group == group && previousLoss.LastIndex == index - 1)
         {
-            first = previous.FirstIndex;
+            firstIndex = previousLoss.FirstIndex;
             _damage.RemoveAt(_damage.Count - 1);
         }
-        AddDamage(first, DescribeLoss(group, first, index), new WalLoss(group, first, index, State: false));
+        AddDamage(firstIndex, DescribeLoss(group, firstIndex, index), new WalLoss(group, firstIndex, index, State: false));
     }
 
     private void AddDamage(long index, string description, WalLoss loss) =>

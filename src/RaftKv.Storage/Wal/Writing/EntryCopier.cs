@@ -4,7 +4,7 @@ namespace RaftKv.Storage.Wal;
 /// Writes groups' entries to the end of the log again, in bounded memory. To recovery, the first copy truncates its group and the others follow it.
 /// So all copies form one batch: a crash between two batches would lose acknowledged entries.
 /// </summary>
-internal sealed class EntryCopier(LogTailWriter tail, PendingGroupStates pending, int totalBytes)
+internal sealed class EntryCopier(LogTailWriter tail, PendingGroupStates pendingGroups, int totalBytes)
 {
     private const int ChunkBytes = 64 << 10;
 
@@ -16,20 +16,20 @@ internal sealed class EntryCopier(LogTailWriter tail, PendingGroupStates pending
     /// <exception cref="StorageCorruptException">An entry is damaged.</exception>
     public WalGroupIndex Copy(WalGroupIndex source)
     {
-        WalGroupIndex copy = new(source.Group);
-        for (long first = source.First; first <= source.Last; first = copy.Last + 1)
+        WalGroupIndex copy = new(source.GroupId);
+        for (long firstIndex = source.FirstIndex; firstIndex <= source.LastIndex; firstIndex = copy.LastIndex + 1)
         {
-            Span<byte> records = ReadAdjacent(source, first);
-            for ((long index, int offset) = (first, 0); offset < records.Length; index++)
+            Span<byte> records = ReadAdjacentRecords(source, firstIndex);
+            for ((long index, int offset) = (firstIndex, 0); offset < records.Length; index++)
             {
                 EntryLocation location = source.Locate(index);
                 Span<byte> record = records.Slice(offset, RecordHeader.SizeOf(location.Length));
-                RecordHeader header = EntryReader.Verify(location, record, source.Group, index) with { Type = RecordType.Entry };
+                RecordHeader header = EntryReader.Verify(location, record, source.GroupId, index) with { Type = RecordType.Entry };
                 header.Write(record);
                 copy.Add(tail.Segment, index, header.Tag, tail.Position + _bytesWritten + offset, header.PayloadLength);
                 offset += record.Length;
             }
-            _lastChecksum = tail.FinalizeHeaders(records, [totalBytes - _bytesWritten], pending, _bytesWritten, _lastChecksum);
+            _lastChecksum = tail.FinalizeHeaders(records, [totalBytes - _bytesWritten], pendingGroups, _bytesWritten, _lastChecksum);
             tail.Write(_bytesWritten, records);
             _bytesWritten += records.Length;
         }
@@ -40,28 +40,30 @@ internal sealed class EntryCopier(LogTailWriter tail, PendingGroupStates pending
     public void Commit()
     {
         Invariant.Check(_bytesWritten == totalBytes);
-        tail.Write(_bytesWritten, new byte[RecordHeader.Bytes]);
+        tail.Write(_bytesWritten, new byte[RecordHeader.SizeBytes]);
         tail.Commit(_bytesWritten, _lastChecksum);
     }
 
     // Reads one record, and those of the next entries that directly follow it.
-    private Span<byte> ReadAdjacent(WalGroupIndex source, long first)
+    private Span<byte> ReadAdjacentRecords(WalGroupIndex source, long firstIndex)
     {
-        EntryLocation start = source.Locate(first);
-        if (start.Length == EntryLocation.LostEntryLength)
-            throw new StorageCorruptException(start.Segment.Name, start.Offset, $"entry {first} of group {source.Group} is lost");
-        int bytes = RecordHeader.SizeOf(start.Length);
-        for (long index = first + 1; index <= source.Last; index++)
+        EntryLocation firstLocation = source.Locate(firstIndex);
+        if (firstLocation.Length == EntryLocation.LostEntryLength)
+            throw new StorageCorruptException(
+                firstLocation.Segment.Name, firstLocation.Offset, $"entry {firstIndex} of group {source.GroupId} is lost");
+        int bytes = RecordHeader.SizeOf(firstLocation.Length);
+        for (long index = firstIndex + 1; index <= source.LastIndex; index++)
         {
             EntryLocation next = source.Locate(index);
-            bool isAdjacent = next.Length != EntryLocation.LostEntryLength && next.Segment == start.Segment && next.Offset == start.Offset + bytes;
+            bool isAdjacent = next.Length != EntryLocation.LostEntryLength && next.Segment == firstLocation.Segment
+                && next.Offset == firstLocation.Offset + bytes;
             if (!isAdjacent || RecordHeader.SizeOf(next.Length) > ChunkBytes - bytes)
                 break;
             bytes += RecordHeader.SizeOf(next.Length);
         }
         if (_buffer.Length < bytes)
             _buffer = GC.AllocateUninitializedArray<byte>(bytes);
-        start.Segment.File.ReadExactly(start.Offset, _buffer.AsSpan(0, bytes));
+        firstLocation.Segment.File.ReadExactly(firstLocation.Offset, _buffer.AsSpan(0, bytes));
         return _buffer.AsSpan(0, bytes);
     }
 }

@@ -5,12 +5,12 @@ namespace RaftKv.Storage.Wal;
 /// for all of them.
 /// </summary>
 /// <remarks>The queue is bounded by the number of appending threads, because each of them blocks.</remarks>
-internal sealed class GroupCommitQueue(Func<long> writeBytesMax, Action<List<WalAppendRequest>> commit)
+internal sealed class GroupCommitQueue(Func<long> getWriteBytesMax, Action<List<WalAppendRequest>> commit)
 {
     private readonly object _gate = new();
-    private readonly Queue<WalAppendRequest> _waiting = new();
+    private readonly Queue<WalAppendRequest> _waitingRequests = new();
     private readonly List<WalAppendRequest> _currentBatch = [];
-    private bool _busy;
+    private bool _hasActiveWriter;
 
     /// <summary>Returns when the request has an outcome, whichever thread wrote it.</summary>
     public void Submit(WalAppendRequest request)
@@ -18,9 +18,9 @@ internal sealed class GroupCommitQueue(Func<long> writeBytesMax, Action<List<Wal
         bool isWriter;
         lock (_gate)
         {
-            isWriter = !_busy;
-            _busy = true;
-            _waiting.Enqueue(request);
+            isWriter = !_hasActiveWriter;
+            _hasActiveWriter = true;
+            _waitingRequests.Enqueue(request);
         }
 
         if (isWriter || request.WaitUntilDoneOrPromoted())
@@ -29,7 +29,7 @@ internal sealed class GroupCommitQueue(Func<long> writeBytesMax, Action<List<Wal
 
     private void CommitAsWriter(WalAppendRequest writerRequest)
     {
-        WalAppendRequest? successor = null;
+        WalAppendRequest? nextWriter = null;
         try
         {
             DequeueBatch();
@@ -38,15 +38,15 @@ internal sealed class GroupCommitQueue(Func<long> writeBytesMax, Action<List<Wal
         }
         finally
         {
-            WalAppendRequest[] done = [.. _currentBatch];
+            WalAppendRequest[] completedRequests = [.. _currentBatch];
             lock (_gate)
             {
                 _currentBatch.Clear();
-                _busy = _waiting.TryPeek(out successor);
+                _hasActiveWriter = _waitingRequests.TryPeek(out nextWriter);
             }
 
-            successor?.PromoteToWriter();
-            foreach (WalAppendRequest request in done)
+            nextWriter?.PromoteToWriter();
+            foreach (WalAppendRequest request in completedRequests)
             {
                 if (request != writerRequest)
                     request.Complete();
@@ -56,16 +56,16 @@ internal sealed class GroupCommitQueue(Func<long> writeBytesMax, Action<List<Wal
 
     private void DequeueBatch()
     {
-        long remainingBytes = writeBytesMax();
+        long remainingBytes = getWriteBytesMax();
         lock (_gate)
         {
             do
             {
-                WalAppendRequest request = _waiting.Dequeue();
+                WalAppendRequest request = _waitingRequests.Dequeue();
                 _currentBatch.Add(request);
                 remainingBytes -= request.Batch.EncodedBytes;
             }
-            while (_waiting.TryPeek(out WalAppendRequest? next) && next.Batch.EncodedBytes <= remainingBytes);
+            while (_waitingRequests.TryPeek(out WalAppendRequest? next) && next.Batch.EncodedBytes <= remainingBytes);
         }
     }
 }

@@ -28,17 +28,18 @@ internal sealed class LogState(RecoveredLog recovered)
     public long LayoutVersion { get; private set; }
 
     /// <summary>Returns the groups that retain sealed segments, beginning with those that retain the most.</summary>
-    public List<GroupLogUsage> GetUsageByGroup(long erasedBefore)
+    public List<GroupLogUsage> GetUsageByGroup(long erasedBeforeSegment)
     {
-        Dictionary<long, long> retained = [];
-        long total = 0;
+        Dictionary<long, long> retainedBytesBySegment = [];
+        long totalBytes = 0;
         for (int i = Segments.Count - 2; i >= 0; i--)
-            retained[Segments[i].Header.Sequence] = total += Segments[i].Header.FileBytes;
+            retainedBytesBySegment[Segments[i].Header.Sequence] = totalBytes += Segments[i].Header.FileBytes;
         return
         [
             .. Groups.Values.Where(group => group.OldestSegment < Segments[^1].Header.Sequence)
                 .Select(group => new GroupLogUsage(
-                    group.Group, group.StoredBytes, retained.GetValueOrDefault(group.OldestSegment, total), group.OldestSegment < erasedBefore))
+                    group.GroupId, group.StoredBytes, retainedBytesBySegment.GetValueOrDefault(group.OldestSegment, totalBytes),
+                    group.OldestSegment < erasedBeforeSegment))
                 .OrderByDescending(static usage => usage.RetainedBytes),
         ];
     }
@@ -46,7 +47,7 @@ internal sealed class LogState(RecoveredLog recovered)
     /// <summary>Makes the durable copies of a group's entries visible. The next write frees the segments of the originals.</summary>
     public void Publish(WalGroupIndex copy)
     {
-        Groups[copy.Group].AdoptLocationsFrom(copy);
+        Groups[copy.GroupId].AdoptLocationsFrom(copy);
         _hasUnwrittenRelease = true;
     }
 
@@ -59,9 +60,9 @@ internal sealed class LogState(RecoveredLog recovered)
 
     public void Release(long groupId, long throughIndex)
     {
-        if (throughIndex < (Groups.TryGetValue(groupId, out WalGroupIndex? existing) ? existing.First : 1))
+        if (throughIndex < (Groups.TryGetValue(groupId, out WalGroupIndex? existingGroup) ? existingGroup.FirstIndex : 1))
             return;
-        WalGroupIndex group = existing ?? GetOrAddGroup(groupId);
+        WalGroupIndex group = existingGroup ?? GetOrAddGroup(groupId);
         group.ReleaseThrough(throughIndex);
         LayoutVersion++;
         group.HasUnwrittenRelease = true;
@@ -83,21 +84,21 @@ internal sealed class LogState(RecoveredLog recovered)
             return _noPendingReleases;
         PendingLogReleases releases = new();
         _hasUnwrittenRelease = false;
-        long oldest = Math.Min(_oldestStateSegment, Segments[^1].Header.Sequence);
+        long oldestSequence = Math.Min(_oldestStateSegment, Segments[^1].Header.Sequence);
         foreach (WalGroupIndex group in Groups.Values)
         {
-            oldest = Math.Min(oldest, group.OldestSegment);
+            oldestSequence = Math.Min(oldestSequence, group.OldestSegment);
             if (!group.HasUnwrittenRelease)
                 continue;
             group.HasUnwrittenRelease = false;
             releases.ReleasedGroups.Add(group);
-            releases.Batch.Add(RecordType.Release, group.Group, group.First - 1, 0, 0, []);
+            releases.Batch.Add(RecordType.Release, group.GroupId, group.FirstIndex - 1, 0, 0, []);
         }
 
-        if (oldest > RecordedOldestSegment)
+        if (oldestSequence > RecordedOldestSegment)
         {
-            releases.OldestSegment = oldest;
-            releases.Batch.Add(RecordType.Oldest, 0, oldest, 0, 0, []);
+            releases.OldestSegment = oldestSequence;
+            releases.Batch.Add(RecordType.Oldest, 0, oldestSequence, 0, 0, []);
         }
 
         return releases;
@@ -118,7 +119,7 @@ internal sealed class LogState(RecoveredLog recovered)
         {
             RecordHeader header = RecordHeader.Read(records[offset..]);
             if (header.Type is RecordType.Entry or RecordType.State or RecordType.Repair)
-                Apply(segment, position + offset, header, records.Slice(offset + RecordHeader.Bytes, header.PayloadLength));
+                Apply(segment, position + offset, header, records.Slice(offset + RecordHeader.SizeBytes, header.PayloadLength));
             offset += header.RecordSize;
         }
     }
@@ -136,30 +137,30 @@ internal sealed class LogState(RecoveredLog recovered)
 
     private void Apply(Segment segment, long offset, RecordHeader header, ReadOnlySpan<byte> payload)
     {
-        WalGroupIndex group = GetOrAddGroup(header.Group);
+        WalGroupIndex group = GetOrAddGroup(header.GroupId);
         group.EntryCounter = header.EntryCounter;
         group.StateCounter = header.StateCounter;
         if (header.Type == RecordType.State)
             group.State = payload.ToArray();
         else if (header.Type == RecordType.Repair)
             group.Replace(segment, header.Index, header.Tag, offset, header.PayloadLength);
-        else if (header.Index >= group.First)
+        else if (header.Index >= group.FirstIndex)
             group.Add(segment, header.Index, header.Tag, offset, header.PayloadLength);
-        else if (header.Index <= group.Last)
-            group.Reset(group.First - 1); // released during the write, but it still replaces the later entries
+        else if (header.Index <= group.LastIndex)
+            group.Reset(group.FirstIndex - 1); // released during the write, but it still replaces the later entries
     }
 
     /// <summary>Closes released segments, oldest first, until it reaches a pinned segment. Later calls close the rest.</summary>
     private List<string> DropSegments()
     {
-        List<string> freed = [];
+        List<string> freedFileNames = [];
         while (Segments[0].Header.Sequence < RecordedOldestSegment && Segments[0].PinCount == 0)
         {
-            freed.Add(Segments[0].Name);
+            freedFileNames.Add(Segments[0].Name);
             Segments[0].Dispose();
             Segments.RemoveAt(0);
         }
 
-        return freed;
+        return freedFileNames;
     }
 }

@@ -42,14 +42,14 @@ internal sealed class LogTailWriter
     public bool IsFlushed => _dirtyEnd <= Position;
 
     /// <summary>Bytes of records that still fit, with room kept for the seal and the zero header after it.</summary>
-    public long FreeBytes => Segment.Header.FileBytes - Position - (2 * RecordHeader.Bytes);
+    public long FreeBytes => Segment.Header.FileBytes - Position - (2 * RecordHeader.SizeBytes);
 
     /// <summary>Zeroes the remains of an unfinished write, so that they can never be read as the continuation of a later write.</summary>
     public void ZeroTornWrite()
     {
         if (_dirtyEnd <= Position)
             return;
-        long end = Math.Min(_dirtyEnd + RecordHeader.Bytes, Segment.Header.FileBytes);
+        long end = Math.Min(_dirtyEnd + RecordHeader.SizeBytes, Segment.Header.FileBytes);
         for (long offset = Position; offset < end; offset += Zeros.Length)
             Segment.File.Write(offset, Zeros.AsSpan(0, (int)Math.Min(Zeros.Length, end - offset)));
         Segment.File.Flush();
@@ -61,33 +61,35 @@ internal sealed class LogTailWriter
     /// </summary>
     /// <param name="records">Encoded records of whole batches.</param>
     /// <param name="batchEnds">Offsets in <paramref name="records"/> after the last record of each batch, ascending.</param>
-    /// <param name="pending">Counts the groups' records.</param>
+    /// <param name="pendingGroups">Counts the groups' records.</param>
     /// <param name="start">Where the records begin in their write.</param>
     /// <param name="lastChecksum">The header checksum of the preceding record.</param>
     /// <returns>The header checksum of the last record.</returns>
-    public uint FinalizeHeaders(Span<byte> records, List<int> batchEnds, PendingGroupStates pending, int start, uint lastChecksum)
+    public uint FinalizeHeaders(Span<byte> records, List<int> batchEnds, PendingGroupStates pendingGroups, int start, uint lastChecksum)
     {
         int batch = 0;
         for (int offset = 0; offset < records.Length;)
         {
             Span<byte> record = records[offset..];
             RecordHeader header = RecordHeader.Read(record);
-            int next = offset + header.RecordSize;
-            bool endsBatch = next == batchEnds[batch];
+            int nextOffset = offset + header.RecordSize;
+            bool endsBatch = nextOffset == batchEnds[batch];
             batch += endsBatch ? 1 : 0;
-            bool isCounted = header.Type is RecordType.Entry or RecordType.State or RecordType.Repair;
-            (uint entries, uint states) = isCounted ? pending.CountRecord(header.Type, header.Group) : (header.EntryCounter, header.StateCounter);
+            bool advancesCounter = header.Type is RecordType.Entry or RecordType.State or RecordType.Repair;
+            (uint entryCounter, uint stateCounter) = advancesCounter
+                ? pendingGroups.CountRecord(header.Type, header.GroupId)
+                : (header.EntryCounter, header.StateCounter);
             header = header with
             {
                 PreviousChecksum = lastChecksum,
                 OffsetInWrite = start + offset,
-                EntryCounter = entries,
-                StateCounter = states,
+                EntryCounter = entryCounter,
+                StateCounter = stateCounter,
                 Flags = endsBatch ? header.Flags | RecordFlags.EndOfBatch : header.Flags & ~RecordFlags.EndOfBatch,
             };
             header.Write(record);
             lastChecksum = RecordHeader.WriteChecksum(record, Segment.Header.ChecksumSeed, Position + start + offset);
-            offset = next;
+            offset = nextOffset;
         }
 
         return lastChecksum;
@@ -101,7 +103,7 @@ internal sealed class LogTailWriter
         Write(0, recordsAndZeros);
         if (recordsAndZeros.Length <= ShortWriteBytesMax && _dirtyEnd > _writtenEnd)
             WriteZerosAhead();
-        Commit(recordsAndZeros.Length - RecordHeader.Bytes, lastChecksum);
+        Commit(recordsAndZeros.Length - RecordHeader.SizeBytes, lastChecksum);
     }
 
     /// <summary>Writes one part of a group of records that are flushed together; see <see cref="Commit(int, uint)"/>.</summary>
@@ -128,14 +130,15 @@ internal sealed class LogTailWriter
     }
 
     /// <summary>Durably seals this segment, and switches to the next, which is already prepared.</summary>
-    public void SealAndSwitchTo(Segment next, PendingGroupStates pending)
+    public void SealAndSwitchTo(Segment next, PendingGroupStates pendingGroups)
     {
         Invariant.Check(HasStartRecords && next.Header.Sequence == Segment.Header.Sequence + 1);
         ZeroTornWrite();
-        WalBatch seal = new();
-        seal.Add(RecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
-        uint lastChecksum = FinalizeHeaders(seal.EncodedWithTerminator[..seal.EncodedBytes], [seal.EncodedBytes], pending, 0, LastChecksum);
-        Commit(seal.EncodedWithTerminator, lastChecksum);
+        WalBatch sealBatch = new();
+        sealBatch.Add(RecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
+        uint lastChecksum = FinalizeHeaders(
+            sealBatch.EncodedWithTerminator[..sealBatch.EncodedBytes], [sealBatch.EncodedBytes], pendingGroups, 0, LastChecksum);
+        Commit(sealBatch.EncodedWithTerminator, lastChecksum);
         SealChecksum = lastChecksum;
         Segment = next;
         Position = SegmentHeader.HeaderAreaBytes;

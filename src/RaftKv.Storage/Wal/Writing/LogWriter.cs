@@ -16,7 +16,7 @@ internal sealed class LogWriter : IDisposable
     private readonly SegmentPreallocator _preallocator;
     private readonly LogTailWriter _tail;
     private readonly WalOptions _options;
-    private readonly PendingGroupStates _pending;
+    private readonly PendingGroupStates _pendingGroups;
     private readonly List<WalBatch> _batches = [];
     private readonly List<int> _batchEnds = [];
     private byte[] _buffer = [];
@@ -26,11 +26,11 @@ internal sealed class LogWriter : IDisposable
     public LogWriter(LogState state, RecoveredLog recovered, WalOptions options)
     {
         _state = state;
-        _files = recovered.Files;
+        _files = recovered.FileManager;
         _tail = new LogTailWriter(recovered);
         _options = options;
-        _preallocator = new SegmentPreallocator(_files, recovered.Identity);
-        _pending = new PendingGroupStates(state.Groups);
+        _preallocator = new SegmentPreallocator(_files, recovered.LogIdentity);
+        _pendingGroups = new PendingGroupStates(state.Groups);
         _tail.ZeroTornWrite();
     }
 
@@ -51,8 +51,8 @@ internal sealed class LogWriter : IDisposable
         }
         catch (StorageException error)
         {
-            if (error is StorageFailedException failed)
-                _failure ??= failed;
+            if (error is StorageFailedException failure)
+                _failure ??= failure;
             foreach (WalAppendRequest request in requests)
                 request.Error = request.ValidationError is null ? error : null;
         }
@@ -65,14 +65,14 @@ internal sealed class LogWriter : IDisposable
         }
     }
 
-    /// <inheritdoc cref="SegmentLog.Relocate"/>
-    public void Relocate(IEnumerable<long> groups)
+    /// <inheritdoc cref="SegmentLog.RelocateEntries"/>
+    public void RelocateEntries(IEnumerable<long> groupIds)
     {
         using Lock.Scope writeScope = _writeLock.EnterScope();
         ThrowIfFailed();
         try
         {
-            WriteRelocatedEntries(groups);
+            WriteRelocatedEntries(groupIds);
         }
         catch (Exception error) when (error is StorageFailedException or not StorageException)
         {
@@ -93,21 +93,21 @@ internal sealed class LogWriter : IDisposable
     }
 
     // The originals need no pins, because only a write frees segments.
-    private void WriteRelocatedEntries(IEnumerable<long> groups)
+    private void WriteRelocatedEntries(IEnumerable<long> groupIds)
     {
         List<WalGroupIndex> sources;
-        _pending.Clear();
+        _pendingGroups.Clear();
         lock (_state.Gate)
         {
-            sources = [.. groups.Select(group => _state.Groups[group].CopyLocations()).Where(static group => !group.IsEmpty)];
-            sources.ForEach(source => _pending.Add(source.Group));
+            sources = [.. groupIds.Select(group => _state.Groups[group].CopyLocations()).Where(static group => !group.IsEmpty)];
+            sources.ForEach(source => _pendingGroups.Add(source.GroupId));
         }
         int size = checked((int)sources.Sum(static source => source.StoredBytes));
         _tail.ZeroTornWrite();
         MakeRoom(size);
         if (!_tail.HasStartRecords)
             WriteSingleBatch(BuildSegmentStartBatch());
-        EntryCopier copier = new(_tail, _pending, size);
+        EntryCopier copier = new(_tail, _pendingGroups, size);
         List<WalGroupIndex> copies = sources.ConvertAll(copier.Copy);
         copier.Commit();
         Invariant.Check(_tail.IsFlushed);
@@ -118,7 +118,7 @@ internal sealed class LogWriter : IDisposable
     private void ValidateAndWrite(List<WalAppendRequest> requests)
     {
         _batches.Clear();
-        _pending.Clear();
+        _pendingGroups.Clear();
         PendingLogReleases releases;
         lock (_state.Gate)
         {
@@ -145,7 +145,7 @@ internal sealed class LogWriter : IDisposable
 
     private void AcceptOrReject(WalAppendRequest request)
     {
-        string? validationError = _pending.TryAdd(request.Batch);
+        string? validationError = _pendingGroups.TryAdd(request.Batch);
         if (validationError is null)
         {
             _batches.Add(request.Batch);
@@ -153,9 +153,9 @@ internal sealed class LogWriter : IDisposable
         }
 
         request.ValidationError = new ArgumentException(validationError);
-        _pending.Clear();
-        foreach (WalBatch accepted in _batches)
-            _pending.TryAdd(accepted);
+        _pendingGroups.Clear();
+        foreach (WalBatch acceptedBatch in _batches)
+            _pendingGroups.TryAdd(acceptedBatch);
     }
 
     private void Write(PendingLogReleases releases)
@@ -178,12 +178,12 @@ internal sealed class LogWriter : IDisposable
             WriteCombined(position);
         // Segments are freed only after the record that releases them is durable.
         Invariant.Check(_tail.IsFlushed && _tail.Position >= position + size);
-        List<string> freed;
+        List<string> freedFileNames;
         lock (_state.Gate)
-            freed = _state.Publish(releases);
-        RecycleFiles(freed);
+            freedFileNames = _state.Publish(releases);
+        RecycleFiles(freedFileNames);
         if (_options.PreparesAhead && _tail.Position > _tail.Segment.Header.FileBytes / 2)
-            _preallocator.BeginPrepare(_tail.Segment.Header.Sequence + 1, _options.PreparesInline);
+            _preallocator.BeginPrepare(_tail.Segment.Header.Sequence + 1, _options.PreparesSegmentsInline);
     }
 
     private void MakeRoom(long size)
@@ -203,9 +203,9 @@ internal sealed class LogWriter : IDisposable
 
     private void WriteCombined(long position)
     {
-        Span<byte> encoded = ConcatenateBatches();
-        Span<byte> records = encoded[..^RecordHeader.Bytes];
-        _tail.Commit(encoded, _tail.FinalizeHeaders(records, _batchEnds, _pending, 0, _tail.LastChecksum));
+        Span<byte> encodedBytes = ConcatenateBatches();
+        Span<byte> records = encodedBytes[..^RecordHeader.SizeBytes];
+        _tail.Commit(encodedBytes, _tail.FinalizeHeaders(records, _batchEnds, _pendingGroups, 0, _tail.LastChecksum));
         lock (_state.Gate)
             Publish(position, records);
     }
@@ -213,25 +213,25 @@ internal sealed class LogWriter : IDisposable
     // Writes large batches from their own buffers, because an extra system call for each costs less than a copy.
     private void WriteSeparately(long position)
     {
-        int start = 0;
+        int offsetInWrite = 0;
         uint lastChecksum = _tail.LastChecksum;
         for (int i = 0; i < _batches.Count; i++)
         {
-            Span<byte> encoded = _batches[i].EncodedWithTerminator;
-            Span<byte> records = encoded[..^RecordHeader.Bytes];
+            Span<byte> encodedBytes = _batches[i].EncodedWithTerminator;
+            Span<byte> records = encodedBytes[..^RecordHeader.SizeBytes];
             _batchEnds.Clear();
             _batchEnds.Add(records.Length);
-            lastChecksum = _tail.FinalizeHeaders(records, _batchEnds, _pending, start, lastChecksum);
-            _tail.Write(start, i == _batches.Count - 1 ? encoded : records);
-            start = checked(start + records.Length);
+            lastChecksum = _tail.FinalizeHeaders(records, _batchEnds, _pendingGroups, offsetInWrite, lastChecksum);
+            _tail.Write(offsetInWrite, i == _batches.Count - 1 ? encodedBytes : records);
+            offsetInWrite = checked(offsetInWrite + records.Length);
         }
 
-        _tail.Commit(start, lastChecksum);
+        _tail.Commit(offsetInWrite, lastChecksum);
         lock (_state.Gate)
         {
             foreach (WalBatch batch in _batches)
             {
-                Publish(position, batch.EncodedWithTerminator[..^RecordHeader.Bytes]);
+                Publish(position, batch.EncodedWithTerminator[..^RecordHeader.SizeBytes]);
                 position += batch.EncodedBytes;
             }
         }
@@ -239,15 +239,16 @@ internal sealed class LogWriter : IDisposable
 
     private void WriteSingleBatch(WalBatch batch)
     {
-        Span<byte> encoded = batch.EncodedWithTerminator;
-        _tail.Commit(encoded, _tail.FinalizeHeaders(encoded[..^RecordHeader.Bytes], [batch.EncodedBytes], _pending, 0, _tail.LastChecksum));
+        Span<byte> encodedBytes = batch.EncodedWithTerminator;
+        _tail.Commit(encodedBytes, _tail.FinalizeHeaders(
+            encodedBytes[..^RecordHeader.SizeBytes], [batch.EncodedBytes], _pendingGroups, 0, _tail.LastChecksum));
     }
 
-    private void RecycleFiles(List<string> freed)
+    private void RecycleFiles(List<string> freedFileNames)
     {
         try
         {
-            freed.ForEach(_files.RecycleOrDelete);
+            freedFileNames.ForEach(_files.RecycleOrDelete);
         }
         catch (StorageException)
         {
@@ -257,11 +258,11 @@ internal sealed class LogWriter : IDisposable
 
     private void MoveToNextSegment(long size)
     {
-        long needed = SegmentHeader.HeaderAreaBytes + size + (2 * RecordHeader.Bytes);
-        Segment next = _preallocator.Take(_tail.Segment.Header.Sequence + 1, needed);
+        long neededBytes = SegmentHeader.HeaderAreaBytes + size + (2 * RecordHeader.SizeBytes);
+        Segment next = _preallocator.Take(_tail.Segment.Header.Sequence + 1, neededBytes);
         try
         {
-            _tail.SealAndSwitchTo(next, _pending);
+            _tail.SealAndSwitchTo(next, _pendingGroups);
         }
         catch
         {
@@ -279,28 +280,28 @@ internal sealed class LogWriter : IDisposable
         _isNewFileRequested = false;
         if (!_tail.HasStartRecords)
             WriteSingleBatch(BuildSegmentStartBatch());
-        long current = _tail.Segment.Header.Sequence;
-        long first;
+        long currentSequence = _tail.Segment.Header.Sequence;
+        long firstRetainedSegment;
         lock (_state.Gate)
-            first = _state.FirstRetainedSegment;
+            firstRetainedSegment = _state.FirstRetainedSegment;
         _preallocator.Discard();
-        _files.StopReusing(current);
-        _files.DeleteSegmentsOutside(first, current);
+        _files.StopReusingSegments(currentSequence);
+        _files.DeleteSegmentsOutside(firstRetainedSegment, currentSequence);
         MoveToNextSegment(size + BuildSegmentStartBatch().EncodedBytes);
     }
 
     private WalBatch BuildSegmentStartBatch()
     {
-        WalBatch block = new();
+        WalBatch startBatch = new();
         lock (_state.Gate)
         {
-            block.Add(RecordType.SegmentStart, 0, _state.RecordedOldestSegment, _tail.SealChecksum, 0, []);
+            startBatch.Add(RecordType.SegmentStart, 0, _state.RecordedOldestSegment, _tail.SealChecksum, 0, []);
             // Skip groups that exist only through an unwritten release. They can appear after the space for this block was computed.
             foreach (WalGroupIndex group in _state.Groups.Values.Where(group => !group.HasOnlyUnwrittenRelease))
-                block.AddGroupStartRecord(group);
+                startBatch.AddGroupStartRecord(group);
         }
 
-        return block;
+        return startBatch;
     }
 
     /// <summary>Concatenates all batches, followed by a zero header. A single batch is not copied.</summary>
@@ -313,7 +314,7 @@ internal sealed class LogWriter : IDisposable
             return _batches[0].EncodedWithTerminator;
         }
 
-        int size = RecordHeader.Bytes;
+        int size = RecordHeader.SizeBytes;
         foreach (WalBatch batch in _batches)
             size = checked(size + batch.EncodedBytes);
         if (_buffer.Length < size)

@@ -3,9 +3,9 @@ namespace RaftKv.Storage.Wal;
 /// <summary>The groups' state as it will be once the current write is durable.</summary>
 internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> groups)
 {
-    private readonly Dictionary<long, PendingGroupState> _pending = [];
+    private readonly Dictionary<long, PendingGroupState> _statesByGroup = [];
 
-    public void Clear() => _pending.Clear();
+    public void Clear() => _statesByGroup.Clear();
 
     /// <summary>Adds a group whose bounds the write does not change.</summary>
     public void Add(long groupId) => GetOrAdd(groupId);
@@ -13,17 +13,18 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
     /// <summary>Adds a batch, or returns the reason that it is invalid. After a rejection, the caller must rebuild the pending state.</summary>
     public string? TryAdd(WalBatch batch)
     {
-        ReadOnlySpan<byte> rest = batch.EncodedWithTerminator[..batch.EncodedBytes];
-        while (!rest.IsEmpty)
+        ReadOnlySpan<byte> remainingBytes = batch.EncodedWithTerminator[..batch.EncodedBytes];
+        while (!remainingBytes.IsEmpty)
         {
-            RecordHeader header = RecordHeader.Read(rest);
-            rest = rest[header.RecordSize..];
-            PendingGroupState group = GetOrAdd(header.Group);
+            RecordHeader header = RecordHeader.Read(remainingBytes);
+            remainingBytes = remainingBytes[header.RecordSize..];
+            PendingGroupState group = GetOrAdd(header.GroupId);
             string? validationError = header.Type switch
             {
-                RecordType.Entry => group.ValidateIndex(header.Group, header.Index),
-                RecordType.Repair when header.Index < group.First || header.Index > group.Last =>
-                    $"Entry {header.Index} of group {header.Group} cannot be repaired: the log has only entries {group.First} to {group.Last}.",
+                RecordType.Entry => group.ValidateIndex(header.GroupId, header.Index),
+                RecordType.Repair when header.Index < group.FirstIndex || header.Index > group.LastIndex =>
+                    $"Entry {header.Index} of group {header.GroupId} cannot be repaired: "
+                        + $"the log has only entries {group.FirstIndex} to {group.LastIndex}.",
                 _ => null,
             };
             if (validationError is not null)
@@ -38,7 +39,7 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
     /// <summary>Counts a record of a group that was already added, and returns the group's counters.</summary>
     public (uint Entries, uint States) CountRecord(RecordType type, long groupId)
     {
-        PendingGroupState group = _pending[groupId];
+        PendingGroupState group = _statesByGroup[groupId];
         if (type == RecordType.Entry)
             group.EntryCounter++;
         if (type == RecordType.State)
@@ -48,23 +49,23 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
 
     private PendingGroupState GetOrAdd(long groupId)
     {
-        if (_pending.TryGetValue(groupId, out PendingGroupState? pending))
+        if (_statesByGroup.TryGetValue(groupId, out PendingGroupState? pending))
             return pending;
         pending = new PendingGroupState();
         if (groups.TryGetValue(groupId, out WalGroupIndex? group))
         {
-            (pending.First, pending.Last, pending.EntryCounter, pending.StateCounter) =
-                (group.First, group.Last, group.EntryCounter, group.StateCounter);
+            (pending.FirstIndex, pending.LastIndex, pending.EntryCounter, pending.StateCounter) =
+                (group.FirstIndex, group.LastIndex, group.EntryCounter, group.StateCounter);
         }
-        _pending.Add(groupId, pending);
+        _statesByGroup.Add(groupId, pending);
         return pending;
     }
 
     private sealed class PendingGroupState
     {
-        public long First { get; set; } = 1;
+        public long FirstIndex { get; set; } = 1;
 
-        public long Last { get; set; }
+        public long LastIndex { get; set; }
 
         public uint EntryCounter { get; set; }
 
@@ -72,16 +73,18 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
 
         public string? ValidateIndex(long groupId, long index)
         {
-            if (index < First)
-                return $"Entry {index} of group {groupId} was already released: the group's log begins at {First}.";
-            return index > Last + 1 && Last >= First ? $"Entry {index} of group {groupId} leaves a gap: its log ends at {Last}." : null;
+            if (index < FirstIndex)
+                return $"Entry {index} of group {groupId} was already released: the group's log begins at {FirstIndex}.";
+            return index > LastIndex + 1 && LastIndex >= FirstIndex
+                ? $"Entry {index} of group {groupId} leaves a gap: its log ends at {LastIndex}."
+                : null;
         }
 
         public void AddEntry(long index)
         {
-            if (Last < First)
-                First = index;
-            Last = index;
+            if (LastIndex < FirstIndex)
+                FirstIndex = index;
+            LastIndex = index;
         }
     }
 }

@@ -6,10 +6,10 @@ internal sealed class WalAppendRequest
     // Under load, the write usually finishes while the thread yields, which is cheaper than sleeping and waking.
     private const int YieldsBeforeSleep = 16;
 
-    private const int Waiting = 0;
-    private const int Asleep = 1;
-    private const int Writing = 2;
-    private const int Done = 3;
+    private const int StateWaiting = 0;
+    private const int StateAsleep = 1;
+    private const int StateWriting = 2;
+    private const int StateDone = 3;
 
     [ThreadStatic]
     private static WalAppendRequest? _threadInstance;
@@ -34,34 +34,34 @@ internal sealed class WalAppendRequest
         Batch = batch;
         Error = null;
         ValidationError = null;
-        _state = Waiting;
+        _state = StateWaiting;
     }
 
     /// <summary>Waits until the batch has an outcome, or until this caller must write for all waiting callers.</summary>
     /// <returns>Whether this caller must write.</returns>
     public bool WaitUntilDoneOrPromoted()
     {
-        for (int i = 0; i < YieldsBeforeSleep && Volatile.Read(ref _state) == Waiting; i++)
+        for (int i = 0; i < YieldsBeforeSleep && Volatile.Read(ref _state) == StateWaiting; i++)
             Thread.Yield();
-        if (Interlocked.CompareExchange(ref _state, Asleep, Waiting) == Waiting)
+        if (Interlocked.CompareExchange(ref _state, StateAsleep, StateWaiting) == StateWaiting)
         {
             lock (this)
             {
-                while (Volatile.Read(ref _state) == Asleep)
+                while (Volatile.Read(ref _state) == StateAsleep)
                     Monitor.Wait(this);
             }
         }
 
-        return Volatile.Read(ref _state) == Writing;
+        return Volatile.Read(ref _state) == StateWriting;
     }
 
-    public void PromoteToWriter() => Wake(Writing);
+    public void PromoteToWriter() => Wake(StateWriting);
 
-    public void Complete() => Wake(Done);
+    public void Complete() => Wake(StateDone);
 
     private void Wake(int state)
     {
-        if (Interlocked.Exchange(ref _state, state) != Asleep)
+        if (Interlocked.Exchange(ref _state, state) != StateAsleep)
             return;
         lock (this)
             Monitor.Pulse(this);

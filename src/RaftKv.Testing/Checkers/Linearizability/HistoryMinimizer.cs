@@ -11,51 +11,51 @@ internal sealed class HistoryMinimizer<TState, TCall, TAnswer>(SequentialModel<T
 {
     private long _stepsMax;
     private long _stepsPerAttemptMax;
-    private long _steps;
+    private long _stepCount;
 
     /// <summary>Returns the shortest non-linearizable prefix, without irrelevant reads.</summary>
     /// <param name="failedSearch">The search that found the violation.</param>
     public List<TimedCall<TCall, TAnswer>> Minimize(LinearizationSearch<TState, TCall, TAnswer> failedSearch)
     {
-        _stepsMax = Math.Min(stepsMax, 100_000 + (16 * failedSearch.Steps));
+        _stepsMax = Math.Min(stepsMax, 100_000 + (16 * failedSearch.StepCount));
         // Limit each attempt, so that one hard attempt leaves steps for the easy ones.
-        _stepsPerAttemptMax = 10_000 + (2 * failedSearch.Steps);
-        IReadOnlyList<TimedCall<TCall, TAnswer>> part = failedSearch.Calls;
+        _stepsPerAttemptMax = 10_000 + (2 * failedSearch.StepCount);
+        IReadOnlyList<TimedCall<TCall, TAnswer>> partitionCalls = failedSearch.Calls;
         // Every extension of a non-linearizable prefix is non-linearizable too, so binary search finds the shortest one.
-        long[] endTimes = [.. part.Where(call => !call.IsPending).Select(call => call.Ended).Order()];
-        (int good, int bad) = (-1, endTimes.Length - 1);
-        while (bad - good > 1 && _steps < _stepsMax)
+        long[] endTimes = [.. partitionCalls.Where(call => !call.IsPending).Select(call => call.Ended).Order()];
+        (int passingIndex, int failingIndex) = (-1, endTimes.Length - 1);
+        while (failingIndex - passingIndex > 1 && _stepCount < _stepsMax)
         {
-            int middle = (good + bad) / 2;
-            if (IsNotLinearizable(TruncateAt(part, endTimes[middle])))
-                bad = middle;
+            int middle = (passingIndex + failingIndex) / 2;
+            if (IsNotLinearizable(TruncateAt(partitionCalls, endTimes[middle])))
+                failingIndex = middle;
             else
-                good = middle;
+                passingIndex = middle;
         }
-        List<TimedCall<TCall, TAnswer>> smallest = TruncateAt(part, endTimes[bad]);
-        for (int i = smallest.Count - 1; i >= 0 && _steps < _stepsMax; i--)
+        List<TimedCall<TCall, TAnswer>> smallestFailingHistory = TruncateAt(partitionCalls, endTimes[failingIndex]);
+        for (int i = smallestFailingHistory.Count - 1; i >= 0 && _stepCount < _stepsMax; i--)
         {
-            if (!model.IsReadOnly(smallest[i].Call))
+            if (!model.IsReadOnly(smallestFailingHistory[i].Call))
                 continue;
-            List<TimedCall<TCall, TAnswer>> candidate = [.. smallest[..i], .. smallest[(i + 1)..]];
+            List<TimedCall<TCall, TAnswer>> candidate = [.. smallestFailingHistory[..i], .. smallestFailingHistory[(i + 1)..]];
             if (IsNotLinearizable(candidate))
-                smallest = candidate;
+                smallestFailingHistory = candidate;
         }
-        return smallest;
+        return smallestFailingHistory;
     }
 
     private bool IsNotLinearizable(List<TimedCall<TCall, TAnswer>> calls)
     {
         LinearizationSearch<TState, TCall, TAnswer> search = new(model, calls);
-        LinearizabilityOutcome outcome = search.Run(Math.Min(_stepsPerAttemptMax, _stepsMax - _steps));
-        _steps += search.Steps;
+        LinearizabilityOutcome outcome = search.Run(Math.Min(_stepsPerAttemptMax, _stepsMax - _stepCount));
+        _stepCount += search.StepCount;
         return outcome == LinearizabilityOutcome.NotLinearizable;
     }
 
     // Returns the history as of a given time. Later calls are dropped, and calls that end later become pending.
-    private static List<TimedCall<TCall, TAnswer>> TruncateAt(IReadOnlyList<TimedCall<TCall, TAnswer>> part, long end) =>
+    private static List<TimedCall<TCall, TAnswer>> TruncateAt(IReadOnlyList<TimedCall<TCall, TAnswer>> partitionCalls, long endTime) =>
     [
-        .. part.Where(call => call.Started <= end).Select(call =>
-            call.Ended <= end ? call : new TimedCall<TCall, TAnswer>(call.Call, call.Started, long.MaxValue, default)),
+        .. partitionCalls.Where(call => call.Started <= endTime).Select(call =>
+            call.Ended <= endTime ? call : new TimedCall<TCall, TAnswer>(call.Call, call.Started, long.MaxValue, default)),
     ];
 }

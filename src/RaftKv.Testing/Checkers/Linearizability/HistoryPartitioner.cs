@@ -10,26 +10,26 @@ internal static class HistoryPartitioner
     {
         SortedDictionary<string, string> parents = new(StringComparer.Ordinal);
         List<(TimedCall<TCall, TAnswer> Call, string Part)> calls = [];
-        List<List<TimedCall<TCall, TAnswer>>> singletons = [];
+        List<List<TimedCall<TCall, TAnswer>>> singleCallPartitions = [];
         foreach (TimedCall<TCall, TAnswer> call in history)
         {
-            string? first = null;
+            string? firstPart = null;
             foreach (string part in parts(call.Call))
             {
                 parents.TryAdd(part, part);
-                first ??= part;
-                parents[Root(parents, part)] = Root(parents, first);
+                firstPart ??= part;
+                parents[FindRoot(parents, part)] = FindRoot(parents, firstPart);
             }
-            if (first is not null)
-                calls.Add((call, first));
+            if (firstPart is not null)
+                calls.Add((call, firstPart));
             else
-                singletons.Add([call]);
+                singleCallPartitions.Add([call]);
         }
-        return calls.GroupBy(call => Root(parents, call.Part), call => call.Call, StringComparer.Ordinal)
-            .Select(group => group.ToList()).Concat(singletons);
+        return calls.GroupBy(call => FindRoot(parents, call.Part), call => call.Call, StringComparer.Ordinal)
+            .Select(group => group.ToList()).Concat(singleCallPartitions);
     }
 
-    private static string Root(SortedDictionary<string, string> parents, string part)
+    private static string FindRoot(SortedDictionary<string, string> parents, string part)
     {
         while (parents[part] is var parent && parent != part)
         {

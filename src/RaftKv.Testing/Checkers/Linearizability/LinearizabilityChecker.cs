@@ -24,32 +24,32 @@ public static class LinearizabilityChecker
     {
         ArgumentNullException.ThrowIfNull(model);
         ArgumentNullException.ThrowIfNull(history);
-        List<LinearizationSearch<TState, TCall, TAnswer>> undecided =
+        List<LinearizationSearch<TState, TCall, TAnswer>> undecidedSearches =
         [
             .. HistoryPartitioner.Split(history, model.Parts).Select(part => new LinearizationSearch<TState, TCall, TAnswer>(model, part)),
         ];
         long steps = 0;
         // Search all parts with a small step limit first, and raise it in rounds. A hard part must not hide an obvious violation in another.
-        for (long stepBudget = InitialStepBudget; undecided.Count > 0 && steps < stepsMax; stepBudget *= 8)
+        for (long stepBudget = InitialStepBudget; undecidedSearches.Count > 0 && steps < stepsMax; stepBudget *= 8)
         {
-            for (int i = 0; i < undecided.Count; i++)
+            for (int i = 0; i < undecidedSearches.Count; i++)
             {
-                LinearizationSearch<TState, TCall, TAnswer> search = undecided[i];
-                long stepsBefore = search.Steps;
+                LinearizationSearch<TState, TCall, TAnswer> search = undecidedSearches[i];
+                long stepsBefore = search.StepCount;
                 LinearizabilityOutcome outcome = search.Run(Math.Min(stepBudget, stepsBefore + stepsMax - steps));
-                steps += search.Steps - stepsBefore;
+                steps += search.StepCount - stepsBefore;
                 if (outcome == LinearizabilityOutcome.NotLinearizable)
-                    return Verdict(outcome, new HistoryMinimizer<TState, TCall, TAnswer>(model, stepsMax - steps).Minimize(search), steps);
+                    return CreateVerdict(outcome, new HistoryMinimizer<TState, TCall, TAnswer>(model, stepsMax - steps).Minimize(search), steps);
                 if (outcome == LinearizabilityOutcome.Linearizable)
-                    undecided.RemoveAt(i--);
+                    undecidedSearches.RemoveAt(i--);
             }
         }
-        return undecided.Count == 0
-            ? Verdict<TCall, TAnswer>(LinearizabilityOutcome.Linearizable, [], steps)
-            : Verdict(LinearizabilityOutcome.Undecided, undecided[0].Calls, steps);
+        return undecidedSearches.Count == 0
+            ? CreateVerdict<TCall, TAnswer>(LinearizabilityOutcome.Linearizable, [], steps)
+            : CreateVerdict(LinearizabilityOutcome.Undecided, undecidedSearches[0].Calls, steps);
     }
 
-    private static LinearizabilityVerdict<TCall, TAnswer> Verdict<TCall, TAnswer>(
+    private static LinearizabilityVerdict<TCall, TAnswer> CreateVerdict<TCall, TAnswer>(
         LinearizabilityOutcome outcome, IReadOnlyList<TimedCall<TCall, TAnswer>> offending, long steps) =>
         new() { Outcome = outcome, Offending = offending, Steps = steps };
 }

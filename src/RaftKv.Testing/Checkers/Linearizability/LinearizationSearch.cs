@@ -24,7 +24,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     // The position of a suspended search: the state after the chosen calls, and the next candidates.
     private TState _state;
     private CallEventNode? _cursor;
-    private int _nextPending;
+    private int _nextPendingIndex;
 
     public LinearizationSearch(SequentialModel<TState, TCall, TAnswer> model, IReadOnlyList<TimedCall<TCall, TAnswer>> calls)
     {
@@ -42,32 +42,32 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     public IReadOnlyList<TimedCall<TCall, TAnswer>> Calls => _calls;
 
     /// <summary>The number of calls that were tried.</summary>
-    public long Steps { get; private set; }
+    public long StepCount { get; private set; }
 
-    /// <summary>Searches until <see cref="Steps"/> reaches the limit. If the result is undecided, a later call resumes the search.</summary>
+    /// <summary>Searches until <see cref="StepCount"/> reaches the limit. If the result is undecided, a later call resumes the search.</summary>
     public LinearizabilityOutcome Run(long stepsMax)
     {
-        (TState state, CallEventNode? cursor, int pendingIndex) = (_state, _cursor, _nextPending);
+        (TState state, CallEventNode? cursor, int pendingIndex) = (_state, _cursor, _nextPendingIndex);
         while (_head.Next is not null)
         {
-            if (Steps >= stepsMax)
+            if (StepCount >= stepsMax)
             {
-                (_state, _cursor, _nextPending) = (state, cursor, pendingIndex);
+                (_state, _cursor, _nextPendingIndex) = (state, cursor, pendingIndex);
                 return LinearizabilityOutcome.Undecided;
             }
-            LinearizedCall chosen;
+            LinearizedCall chosenCall;
             if (cursor is { IsEnd: false } startEvent)
             {
-                if (!TryLinearize(startEvent.CallIndex, ref state, out chosen))
+                if (!TryLinearize(startEvent.CallIndex, ref state, out chosenCall))
                 {
                     cursor = startEvent.Next;
                     continue;
                 }
                 startEvent.Unlink();
                 startEvent.MatchingEvent!.Unlink();
-                chosen.StartEvent = startEvent;
+                chosenCall.StartEvent = startEvent;
             }
-            else if (TryLinearizeNextPending(ref pendingIndex, _calls[cursor!.CallIndex].Ended, ref state, out chosen))
+            else if (TryLinearizeNextPending(ref pendingIndex, _calls[cursor!.CallIndex].Ended, ref state, out chosenCall))
             {
                 // A call with an unknown outcome is linearized only when no completed call can be.
             }
@@ -77,67 +77,67 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
                     return LinearizabilityOutcome.NotLinearizable;
                 continue;
             }
-            _linearizedCalls.Push(chosen);
+            _linearizedCalls.Push(chosenCall);
             (cursor, pendingIndex) = (_head.Next, 0);
         }
         return LinearizabilityOutcome.Linearizable;
     }
 
-    private bool TryLinearizeNextPending(ref int pendingIndex, long before, ref TState state, out LinearizedCall chosen)
+    private bool TryLinearizeNextPending(ref int pendingIndex, long latestStartTime, ref TState state, out LinearizedCall chosenCall)
     {
-        for (; pendingIndex < _pendingCallIndexes.Count && _calls[_pendingCallIndexes[pendingIndex]].Started <= before; pendingIndex++)
+        for (; pendingIndex < _pendingCallIndexes.Count && _calls[_pendingCallIndexes[pendingIndex]].Started <= latestStartTime; pendingIndex++)
         {
             int callIndex = _pendingCallIndexes[pendingIndex];
-            if (_isLinearized[callIndex] || _model.IsReadOnly(_calls[callIndex].Call) || !TryLinearize(callIndex, ref state, out chosen))
+            if (_isLinearized[callIndex] || _model.IsReadOnly(_calls[callIndex].Call) || !TryLinearize(callIndex, ref state, out chosenCall))
                 continue;
-            chosen.PendingIndex = pendingIndex;
+            chosenCall.PendingIndex = pendingIndex;
             return true;
         }
-        chosen = default;
+        chosenCall = default;
         return false;
     }
 
-    private bool TryLinearize(int callIndex, ref TState state, out LinearizedCall chosen)
+    private bool TryLinearize(int callIndex, ref TState state, out LinearizedCall chosenCall)
     {
-        chosen = default;
-        Steps++;
-        TState next = _model.Apply(state, _calls[callIndex].Call, out TAnswer expected);
-        if (!_calls[callIndex].IsPending && !_model.Agrees(expected, _calls[callIndex].Answer!))
+        chosenCall = default;
+        StepCount++;
+        TState nextState = _model.Apply(state, _calls[callIndex].Call, out TAnswer expectedResponse);
+        if (!_calls[callIndex].IsPending && !_model.Agrees(expectedResponse, _calls[callIndex].Answer!))
             return false;
-        if (_calls[callIndex].IsPending && IsRedundant(callIndex, state, next))
+        if (_calls[callIndex].IsPending && IsRedundant(callIndex, state, nextState))
             return false;
         UInt128 setHash = _linearizedSetHash ^ _callHashes[callIndex];
-        if (_deadEnds.Contains((setHash, next)))
+        if (_deadEnds.Contains((setHash, nextState)))
             return false;
-        chosen = new LinearizedCall { CallIndex = callIndex, StateBefore = state, PendingIndex = -1 };
-        (_linearizedSetHash, state, _isLinearized[callIndex]) = (setHash, next, true);
+        chosenCall = new LinearizedCall { CallIndex = callIndex, StateBefore = state, PendingIndex = -1 };
+        (_linearizedSetHash, state, _isLinearized[callIndex]) = (setHash, nextState, true);
         return true;
     }
 
     // Prunes a call with an unknown outcome in two cases: it changes nothing, or it overwrites the effect of the previous call with an unknown
     // outcome. In the second case, the path without that previous call reaches the same state, and has at least the same choices.
-    private bool IsRedundant(int callIndex, TState state, TState next) => next.Equals(state)
-        || (_linearizedCalls.TryPeek(out LinearizedCall last) && last.StartEvent is null
-            && _model.Apply(last.StateBefore, _calls[callIndex].Call, out _).Equals(next));
+    private bool IsRedundant(int callIndex, TState state, TState nextState) => nextState.Equals(state)
+        || (_linearizedCalls.TryPeek(out LinearizedCall lastCall) && lastCall.StartEvent is null
+            && _model.Apply(lastCall.StateBefore, _calls[callIndex].Call, out _).Equals(nextState));
 
     private bool Backtrack(ref TState state, out CallEventNode? cursor, out int pendingIndex)
     {
         (cursor, pendingIndex) = (null, 0);
-        if (!_linearizedCalls.TryPop(out LinearizedCall last))
+        if (!_linearizedCalls.TryPop(out LinearizedCall lastCall))
             return false;
         _deadEnds.Add((_linearizedSetHash, state));
-        (state, _isLinearized[last.CallIndex]) = (last.StateBefore, false);
-        _linearizedSetHash ^= _callHashes[last.CallIndex];
-        if (last.StartEvent is null)
+        (state, _isLinearized[lastCall.CallIndex]) = (lastCall.StateBefore, false);
+        _linearizedSetHash ^= _callHashes[lastCall.CallIndex];
+        if (lastCall.StartEvent is null)
         {
             // Return to the point where this pending call was chosen, and try the next pending call there.
             cursor = FindFirstEndEvent();
-            pendingIndex = last.PendingIndex + 1;
+            pendingIndex = lastCall.PendingIndex + 1;
             return true;
         }
-        last.StartEvent.MatchingEvent!.Relink();
-        last.StartEvent.Relink();
-        cursor = last.StartEvent.Next;
+        lastCall.StartEvent.MatchingEvent!.Relink();
+        lastCall.StartEvent.Relink();
+        cursor = lastCall.StartEvent.Next;
         return true;
     }
 
@@ -164,13 +164,13 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
             entries.Add(startEvent);
             entries.Add(startEvent.MatchingEvent);
         }
-        CallEventNode last = _head;
+        CallEventNode lastNode = _head;
         // Starts sort before ends, so a call that begins when another ends overlaps it.
         foreach (CallEventNode entry in entries.OrderBy(entry => entry.IsEnd ? _calls[entry.CallIndex].Ended : _calls[entry.CallIndex].Started)
             .ThenBy(entry => entry.IsEnd))
         {
-            (last.Next, entry.Previous) = (entry, last);
-            last = entry;
+            (lastNode.Next, entry.Previous) = (entry, lastNode);
+            lastNode = entry;
         }
     }
 

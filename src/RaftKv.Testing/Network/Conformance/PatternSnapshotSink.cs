@@ -7,14 +7,14 @@ namespace RaftKv.Testing.Network;
 public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapshotSink
 {
     private readonly Lock _lock = new();
-    private readonly TaskCompletionSource<string?> _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<string?> _endReasonSource = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly List<long> _startOffsets = [];
-    private byte[] _expected = [];
+    private byte[] _expectedBuffer = [];
     private SnapshotDescription? _description;
-    private SnapshotHolding _received = held ?? default;
+    private SnapshotHolding _receivedPrefix = held ?? default;
 
     /// <summary>Completes with null when the snapshot is complete, or with the reason for the failure. Ending twice is an error.</summary>
-    public Task<string?> Ended => _ended.Task;
+    public Task<string?> Ended => _endReasonSource.Task;
 
     /// <summary>The offsets at which deliveries began, in order.</summary>
     public IReadOnlyList<long> Begins
@@ -42,7 +42,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         get
         {
             lock (_lock)
-                return _received;
+                return _receivedPrefix;
         }
     }
 
@@ -53,12 +53,13 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
 
     void ISnapshotSink.ReadBack(long offset, Span<byte> destination)
     {
-        if (offset + destination.Length > _received.Bytes)
+        if (offset + destination.Length > _receivedPrefix.Bytes)
         {
             throw new TransportFaultException(
-                $"The transport read back the snapshot up to offset {offset + destination.Length}, but the sink has only {_received.Bytes} bytes.");
+                $"The transport read back the snapshot up to offset {offset + destination.Length}, "
+                    + $"but the sink has only {_receivedPrefix.Bytes} bytes.");
         }
-        PatternSnapshotSource.Fill(_received.Id, offset, destination);
+        PatternSnapshotSource.Fill(_receivedPrefix.Id, offset, destination);
     }
 
     void ISnapshotSink.Begin(SnapshotDescription description, long offset)
@@ -67,14 +68,15 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         lock (_lock)
         {
             ThrowIfEnded();
-            bool isValidOffset = offset == 0 || (description.Id == _received.Id && offset <= _received.Bytes);
+            bool isValidOffset = offset == 0 || (description.Id == _receivedPrefix.Id && offset <= _receivedPrefix.Bytes);
             if (!isValidOffset)
             {
                 throw new TransportFaultException(
-                    $"The transfer of snapshot {description.Id} resumed at offset {offset}, which does not match the sink's progress ({_received}).");
+                    $"The transfer of snapshot {description.Id} resumed at offset {offset}, "
+                        + $"which does not match the sink's progress ({_receivedPrefix}).");
             }
             _description = description;
-            _received = new SnapshotHolding(description.Id, offset);
+            _receivedPrefix = new SnapshotHolding(description.Id, offset);
             _startOffsets.Add(offset);
         }
     }
@@ -85,18 +87,19 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         lock (_lock)
         {
             ThrowIfEnded();
-            if (_description is null || offset != _received.Bytes || bytes.IsEmpty)
+            if (_description is null || offset != _receivedPrefix.Bytes || bytes.IsEmpty)
             {
                 throw new TransportFaultException(
-                    $"The transport delivered {bytes.Length} bytes at offset {offset}, which does not match the sink's progress ({_received}).");
+                    $"The transport delivered {bytes.Length} bytes at offset {offset}, "
+                        + $"which does not match the sink's progress ({_receivedPrefix}).");
             }
-            if (_expected.Length < bytes.Length)
-                _expected = new byte[bytes.Length];
-            Span<byte> expected = _expected.AsSpan(0, bytes.Length);
-            PatternSnapshotSource.Fill(_received.Id, offset, expected);
-            if (!bytes.SequenceEqual(expected))
+            if (_expectedBuffer.Length < bytes.Length)
+                _expectedBuffer = new byte[bytes.Length];
+            Span<byte> expectedBytes = _expectedBuffer.AsSpan(0, bytes.Length);
+            PatternSnapshotSource.Fill(_receivedPrefix.Id, offset, expectedBytes);
+            if (!bytes.SequenceEqual(expectedBytes))
                 throw new TransportFaultException($"The transport delivered incorrect snapshot bytes at offset {offset}.");
-            _received = _received with { Bytes = _received.Bytes + bytes.Length };
+            _receivedPrefix = _receivedPrefix with { Bytes = _receivedPrefix.Bytes + bytes.Length };
         }
     }
 
@@ -106,13 +109,13 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
 
     private void ThrowIfEnded()
     {
-        if (_ended.Task.IsCompleted)
+        if (_endReasonSource.Task.IsCompleted)
             throw new TransportFaultException("The transport called the snapshot sink after the fetch had ended.");
     }
 
     private void End(string? reason)
     {
-        if (!_ended.TrySetResult(reason))
+        if (!_endReasonSource.TrySetResult(reason))
             throw new TransportFaultException("The transport reported the end of a snapshot fetch twice.");
     }
 }

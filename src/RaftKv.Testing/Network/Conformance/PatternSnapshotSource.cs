@@ -15,11 +15,11 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
 
     private static readonly byte[] PatternBlock = CreatePatternBlock();
 
-    private int _totalOpened;
+    private int _totalOpenedCount;
     private int _openCount;
 
     /// <summary>How many snapshots were opened in total.</summary>
-    public int Opened => Volatile.Read(ref _totalOpened);
+    public int Opened => Volatile.Read(ref _totalOpenedCount);
 
     /// <summary>How many snapshots are open.</summary>
     public int Open => Volatile.Read(ref _openCount);
@@ -37,16 +37,16 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     /// <param name="destination">The buffer to fill completely.</param>
     public static void Fill(long id, long offset, Span<byte> destination)
     {
-        Span<byte> number = stackalloc byte[sizeof(long)];
+        Span<byte> numberBytes = stackalloc byte[sizeof(long)];
         while (destination.Length > 0)
         {
             int blockOffset = (int)(offset % BlockBytes);
             int count = Math.Min(destination.Length, BlockBytes - blockOffset);
             PatternBlock.AsSpan(blockOffset, count).CopyTo(destination);
             // Each block begins with its own number, so that no two are equal.
-            BinaryPrimitives.WriteInt64LittleEndian(number, offset / BlockBytes * 31 + id);
-            for (int i = blockOffset; i < number.Length && i - blockOffset < count; i++)
-                destination[i - blockOffset] = number[i];
+            BinaryPrimitives.WriteInt64LittleEndian(numberBytes, offset / BlockBytes * 31 + id);
+            for (int i = blockOffset; i < numberBytes.Length && i - blockOffset < count; i++)
+                destination[i - blockOffset] = numberBytes[i];
             destination = destination[count..];
             offset += count;
         }
@@ -56,7 +56,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     {
         if (atLeast.Index > position.Index)
             return null;
-        Interlocked.Increment(ref _totalOpened);
+        Interlocked.Increment(ref _totalOpenedCount);
         Interlocked.Increment(ref _openCount);
         return new Reader(this);
     }

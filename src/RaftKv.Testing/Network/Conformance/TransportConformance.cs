@@ -107,39 +107,40 @@ public sealed class TransportConformance
 
     private async Task TestConcurrentSends()
     {
-        const int Senders = 4;
+        const int SenderCount = 4;
         const int MessagesPerSender = 100;
         await StartAllAsync().ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
-        await Task.WhenAll(Enumerable.Range(1, Senders).Select(sender => Task.Run(() =>
+        await Task.WhenAll(Enumerable.Range(1, SenderCount).Select(sender => Task.Run(() =>
         {
             for (int i = 0; i < MessagesPerSender; i++)
                 Send(NewHeartbeat(Node1, Node2, sender * 1000 + i));
         }))).ConfigureAwait(false);
         await WaitUntilAsync(
             () => _recorders[Node2].Messages.OfType<Heartbeat>()
-                .Count(heartbeat => heartbeat.Round is >= 1000 and < 5000) == Senders * MessagesPerSender,
+                .Count(heartbeat => heartbeat.Round is >= 1000 and < 5000) == SenderCount * MessagesPerSender,
             "all arrive").ConfigureAwait(false);
     }
 
     private async Task TestProgress()
     {
         await StartAllAsync().ConfigureAwait(false);
-        long applied = 100;
+        long appliedIndex = 100;
         await WaitUntilAsync(
             () =>
                 HasReached(Node2, Group, 100) && HasReached(Node3, Group, 100) && HasReached(Node2, default, 200) && HasReached(Node3, default, 200),
             "progress arrives",
             () =>
             {
-                applied++;
-                _transports[Node1].Announce(Group, new LogIndex(applied));
-                _transports[Node1].Announce(default, new LogIndex(applied + 100));
+                appliedIndex++;
+                _transports[Node1].Announce(Group, new LogIndex(appliedIndex));
+                _transports[Node1].Announce(default, new LogIndex(appliedIndex + 100));
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
 
         bool HasReached(NodeId member, GroupId group, long minIndex) =>
-            _recorders[member].Progress.TryGetValue((Node1, group), out LogIndex known) && known.Value >= minIndex && known.Value <= applied + 100;
+            _recorders[member].Progress.TryGetValue((Node1, group), out LogIndex reportedIndex) && reportedIndex.Value >= minIndex
+                && reportedIndex.Value <= appliedIndex + 100;
     }
 
     private async Task TestMemberNotices()
@@ -271,10 +272,10 @@ public sealed class TransportConformance
     {
         await StartAllAsync().ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
-        int unreachableBefore = _recorders[Node1].Unreachable;
+        int unreachableCountBefore = _recorders[Node1].Unreachable;
         _transports[Node2].UpdatePeers(Peers(Node2, Node3));
         await WaitUntilAsync(
-            () => _recorders[Node1].Unreachable > unreachableBefore, "the sender is notified that the peer is unreachable", () =>
+            () => _recorders[Node1].Unreachable > unreachableCountBefore, "the sender is notified that the peer is unreachable", () =>
                 Send(NewHeartbeat(Node1, Node2, 1)))
             .ConfigureAwait(false);
         // Use a new round number, because earlier messages may still be in flight.
@@ -293,7 +294,7 @@ public sealed class TransportConformance
         {
             PatternSnapshotSource source = CreateSnapshotSource(length);
             await StartAllAsync(source).ConfigureAwait(false);
-            PatternSnapshotSink sink = Fetch(Group);
+            PatternSnapshotSink sink = FetchSnapshot(Group);
             await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
             Require(
                 sink.Holding.Bytes == length && sink.Description!.Position == Position(10), "the whole snapshot and its log position are received");
@@ -306,7 +307,7 @@ public sealed class TransportConformance
     private async Task TestConcurrentSnapshots()
     {
         await StartAllAsync(CreateSnapshotSource(2_000_000)).ConfigureAwait(false);
-        PatternSnapshotSink[] sinks = [Fetch(Group), Fetch(default), Fetch(new GroupId(8))];
+        PatternSnapshotSink[] sinks = [FetchSnapshot(Group), FetchSnapshot(default), FetchSnapshot(new GroupId(8))];
         foreach (PatternSnapshotSink sink in sinks)
             await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
     }
@@ -315,13 +316,13 @@ public sealed class TransportConformance
     {
         PatternSnapshotSource source = CreateSnapshotSource(3_000_000);
         await StartAllAsync(source).ConfigureAwait(false);
-        PatternSnapshotSink first = new() { Writing = end => _ = end > 2_000_000 ? throw new TransportFaultException("full") : end };
-        Fetch(Group, first);
-        await ExpectFetchEndAsync(first, "full").ConfigureAwait(false);
-        PatternSnapshotSink second = new(first.Holding);
-        Fetch(Group, second);
-        await ExpectFetchEndAsync(second, null).ConfigureAwait(false);
-        Require(second.Begins is [> 1_000_000], "the transfer resumes instead of restarting");
+        PatternSnapshotSink firstSink = new() { Writing = end => _ = end > 2_000_000 ? throw new TransportFaultException("full") : end };
+        FetchSnapshot(Group, firstSink);
+        await ExpectFetchEndAsync(firstSink, "full").ConfigureAwait(false);
+        PatternSnapshotSink secondSink = new(firstSink.Holding);
+        FetchSnapshot(Group, secondSink);
+        await ExpectFetchEndAsync(secondSink, null).ConfigureAwait(false);
+        Require(secondSink.Begins is [> 1_000_000], "the transfer resumes instead of restarting");
         Require(source.Opened == 1, "the snapshot was kept open");
     }
 
@@ -329,21 +330,21 @@ public sealed class TransportConformance
     {
         await StartAllAsync(CreateSnapshotSource(8_000_000)).ConfigureAwait(false);
         PatternSnapshotSink sink = new();
-        using SemaphoreSlim paused = new(0);
-        using SemaphoreSlim resume = new(0);
+        using SemaphoreSlim pausedSignal = new(0);
+        using SemaphoreSlim resumeSignal = new(0);
         sink.Writing = end =>
         {
             if (end <= 1_000_000 || sink.Begins.Count > 1)
                 return;
-            paused.Release();
-            resume.Wait();
+            pausedSignal.Release();
+            resumeSignal.Wait();
         };
-        Fetch(Group, sink);
-        if (!await paused.WaitAsync(WaitTimeout).ConfigureAwait(false))
+        FetchSnapshot(Group, sink);
+        if (!await pausedSignal.WaitAsync(WaitTimeout).ConfigureAwait(false))
             throw new TransportFaultException("Timed out waiting for the first megabyte of the snapshot.");
-        Task stopping = StopAsync(Node2);
-        resume.Release(int.MaxValue / 2);
-        await stopping.ConfigureAwait(false);
+        Task stopTask = StopAsync(Node2);
+        resumeSignal.Release(int.MaxValue / 2);
+        await stopTask.ConfigureAwait(false);
         await StartAsync(Node2, CreateSnapshotSource(8_000_000)).ConfigureAwait(false);
         await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
     }
@@ -364,7 +365,7 @@ public sealed class TransportConformance
         PatternSnapshotSource source = CreateSnapshotSource(3_000_000);
         source.Reading = offset => _ = offset > 0 ? throw new IOException("bad sector") : offset;
         await StartAllAsync(source).ConfigureAwait(false);
-        await ExpectFetchEndAsync(Fetch(Group), "bad sector").ConfigureAwait(false);
+        await ExpectFetchEndAsync(FetchSnapshot(Group), "bad sector").ConfigureAwait(false);
         await WaitUntilAsync(() => source.Open == 0, "the snapshot is closed").ConfigureAwait(false);
     }
 
@@ -372,16 +373,16 @@ public sealed class TransportConformance
     {
         PatternSnapshotSource source = CreateSnapshotSource(long.MaxValue / 2);
         await StartAllAsync(source).ConfigureAwait(false);
-        PatternSnapshotSink first = Fetch(Group);
-        await WaitUntilAsync(() => first.Begins.Count > 0, "the first fetch has started").ConfigureAwait(false);
-        PatternSnapshotSink second = Fetch(Group);
-        await ExpectFetchEndAsync(first, "").ConfigureAwait(false);
-        await WaitUntilAsync(() => second.Begins.Count > 0, "the second fetch has started").ConfigureAwait(false);
+        PatternSnapshotSink firstSink = FetchSnapshot(Group);
+        await WaitUntilAsync(() => firstSink.Begins.Count > 0, "the first fetch has started").ConfigureAwait(false);
+        PatternSnapshotSink secondSink = FetchSnapshot(Group);
+        await ExpectFetchEndAsync(firstSink, "").ConfigureAwait(false);
+        await WaitUntilAsync(() => secondSink.Begins.Count > 0, "the second fetch has started").ConfigureAwait(false);
         _transports[Node1].StopFetching(Group);
-        await ExpectFetchEndAsync(second, "").ConfigureAwait(false);
-        PatternSnapshotSink third = Fetch(Group);
+        await ExpectFetchEndAsync(secondSink, "").ConfigureAwait(false);
+        PatternSnapshotSink thirdSink = FetchSnapshot(Group);
         await StopAsync(Node1).ConfigureAwait(false);
-        await ExpectFetchEndAsync(third, "").ConfigureAwait(false);
+        await ExpectFetchEndAsync(thirdSink, "").ConfigureAwait(false);
     }
 
     private static PatternSnapshotSource CreateSnapshotSource(long length) => new(3, Position(10), length);
@@ -462,14 +463,14 @@ public sealed class TransportConformance
         _transports[message.From].Flush();
     }
 
-    private PatternSnapshotSink Fetch(GroupId group)
+    private PatternSnapshotSink FetchSnapshot(GroupId group)
     {
         PatternSnapshotSink sink = new();
-        Fetch(group, sink);
+        FetchSnapshot(group, sink);
         return sink;
     }
 
-    private void Fetch(GroupId group, PatternSnapshotSink sink) =>
+    private void FetchSnapshot(GroupId group, PatternSnapshotSink sink) =>
         _transports[Node1].FetchSnapshot(group, new SnapshotOrder(Node2, Position(5), WithoutState: false), sink);
 
     private async Task ExpectDeliveryAsync(NodeId from, NodeId to)

@@ -16,11 +16,11 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
     public void Send(Message message)
     {
         // Encode and decode every message, so that sender and receiver share no mutable state.
-        ArrayBufferWriter<byte> wire = new();
-        MessageCodec.Write(message, wire);
-        if (MessageCodec.TryRead(wire.WrittenSpan, out Message? decoded) != OperationStatus.Done)
+        ArrayBufferWriter<byte> encodedMessage = new();
+        MessageCodec.Write(message, encodedMessage);
+        if (MessageCodec.TryRead(encodedMessage.WrittenSpan, out Message? decodedMessage) != OperationStatus.Done)
             throw new TransportFaultException("An encoded message could not be decoded.");
-        bool isQueued = _queue.Writer.TryWrite((member, stopping) => member.Receiver.ReceiveAsync([decoded!], stopping));
+        bool isQueued = _queue.Writer.TryWrite((member, stoppingToken) => member.Receiver.ReceiveAsync([decodedMessage!], stoppingToken));
         if (!isQueued)
             from.Receiver.PeerUnreachable(to);
     }
@@ -42,15 +42,15 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
         }
     }
 
-    public async Task RunAsync(CancellationToken stopping)
+    public async Task RunAsync(CancellationToken stoppingToken)
     {
         try
         {
             await foreach (Func<MemoryTransport, CancellationToken, ValueTask> deliver
-                in _queue.Reader.ReadAllAsync(stopping).ConfigureAwait(false))
+                in _queue.Reader.ReadAllAsync(stoppingToken).ConfigureAwait(false))
             {
                 if (network.FindReachable(from.Self, to) is { } member)
-                    await deliver(member, stopping).ConfigureAwait(false);
+                    await deliver(member, stoppingToken).ConfigureAwait(false);
                 else
                     from.Receiver.PeerUnreachable(to);
             }

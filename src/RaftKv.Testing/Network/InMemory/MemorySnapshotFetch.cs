@@ -5,22 +5,22 @@ namespace RaftKv.Testing.Network;
 
 /// <summary>One snapshot fetch over a <see cref="MemoryNetwork"/>. Like the real transport, it resumes after interruptions.</summary>
 internal sealed class MemorySnapshotFetch(
-    MemoryNetwork network, MemoryTransport to, GroupId group, SnapshotOrder request, ISnapshotSink sink, TimeProvider time)
+    MemoryNetwork network, MemoryTransport to, GroupId group, SnapshotOrder request, ISnapshotSink sink, TimeProvider timeProvider)
 {
     private const int ChunkBytes = 64 * 1024;
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
-    private SnapshotHolding _received;
+    private SnapshotHolding _receivedPrefix;
 
-    public async Task RunAsync(CancellationToken stopping)
+    public async Task RunAsync(CancellationToken stoppingToken)
     {
         string? reason;
         try
         {
-            _received = sink.Held ?? default;
-            reason = await FetchAsync(stopping).ConfigureAwait(false);
+            _receivedPrefix = sink.Held ?? default;
+            reason = await FetchAsync(stoppingToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -36,31 +36,31 @@ internal sealed class MemorySnapshotFetch(
     }
 
     // Returns null on success, or the reason for the failure.
-    private async Task<string?> FetchAsync(CancellationToken stopping)
+    private async Task<string?> FetchAsync(CancellationToken stoppingToken)
     {
-        long lastProgressAt = time.GetTimestamp();
-        while (time.GetElapsedTime(lastProgressAt) < StallTimeout)
+        long lastProgressAt = timeProvider.GetTimestamp();
+        while (timeProvider.GetElapsedTime(lastProgressAt) < StallTimeout)
         {
-            long bytesBefore = _received.Bytes;
+            long bytesBefore = _receivedPrefix.Bytes;
             if (network.FindMutuallyReachable(to.Self, request.From) is { } member)
             {
-                (bool isFinished, string? reason) = TransferSnapshot(member, stopping);
+                (bool isFinished, string? reason) = TransferSnapshot(member, stoppingToken);
                 if (isFinished)
                     return reason;
             }
-            if (_received.Bytes > bytesBefore)
-                lastProgressAt = time.GetTimestamp();
-            await Task.Delay(RetryPause, time, stopping).ConfigureAwait(false);
+            if (_receivedPrefix.Bytes > bytesBefore)
+                lastProgressAt = timeProvider.GetTimestamp();
+            await Task.Delay(RetryPause, timeProvider, stoppingToken).ConfigureAwait(false);
         }
         return $"nothing has come for {StallTimeout}";
     }
 
-    private (bool IsOver, string? Reason) TransferSnapshot(MemoryTransport member, CancellationToken stopping)
+    private (bool IsFinished, string? Reason) TransferSnapshot(MemoryTransport member, CancellationToken stoppingToken)
     {
         SnapshotDescription? description;
         try
         {
-            description = member.Snapshots.Open(to.Self, group, request.AtLeast, _received);
+            description = member.Snapshots.Open(to.Self, group, request.AtLeast, _receivedPrefix);
         }
         catch (Exception e)
         {
@@ -68,17 +68,17 @@ internal sealed class MemorySnapshotFetch(
         }
         if (description is null)
             return (true, $"member {request.From} refused: there is no state here that includes {request.AtLeast}");
-        if (description.Id != _received.Id)
-            _received = new SnapshotHolding(description.Id, 0);
-        sink.Begin(description, _received.Bytes);
+        if (description.Id != _receivedPrefix.Id)
+            _receivedPrefix = new SnapshotHolding(description.Id, 0);
+        sink.Begin(description, _receivedPrefix.Bytes);
         byte[] chunk = new byte[ChunkBytes];
         while (network.FindMutuallyReachable(to.Self, request.From) == member)
         {
-            stopping.ThrowIfCancellationRequested();
+            stoppingToken.ThrowIfCancellationRequested();
             int? count;
             try
             {
-                count = member.Snapshots.Read(to.Self, group, description.Id, _received.Bytes, chunk);
+                count = member.Snapshots.Read(to.Self, group, description.Id, _receivedPrefix.Bytes, chunk);
             }
             catch (Exception e)
             {
@@ -93,8 +93,8 @@ internal sealed class MemorySnapshotFetch(
                 member.Snapshots.Close(to.Self, group);
                 return (true, null);
             }
-            sink.Write(_received.Bytes, chunk.AsSpan(0, count.Value));
-            _received = _received with { Bytes = _received.Bytes + count.Value };
+            sink.Write(_receivedPrefix.Bytes, chunk.AsSpan(0, count.Value));
+            _receivedPrefix = _receivedPrefix with { Bytes = _receivedPrefix.Bytes + count.Value };
         }
         return (false, null);
     }

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Network;
 /// <summary>
 /// The snapshots that a member has open for its peers, one per peer and group. They stay open for a while, so that a fetch can resume.
 /// </summary>
-internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvider time) : IDisposable
+internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvider timeProvider) : IDisposable
 {
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
@@ -14,33 +14,34 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     private readonly SortedList<(NodeId Peer, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _openSnapshots = [];
 
     /// <summary>Returns the snapshot that the peer has begun to fetch, or else opens the newest one. Returns null if there is none.</summary>
-    public SnapshotDescription? Open(NodeId peer, GroupId group, LogPosition atLeast, SnapshotHolding received)
+    public SnapshotDescription? Open(NodeId peer, GroupId group, LogPosition minimumPosition, SnapshotHolding receivedPrefix)
     {
         lock (_lock)
         {
             CloseUnused();
-            if (_openSnapshots.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) existing))
+            if (_openSnapshots.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) openSnapshot))
             {
-                SnapshotDescription description = existing.Reader.Description;
-                if (received.Bytes > 0 && description.Id == received.Id && description.Position.Index >= atLeast.Index)
+                SnapshotDescription description = openSnapshot.Reader.Description;
+                if (receivedPrefix.Bytes > 0 && description.Id == receivedPrefix.Id && description.Position.Index >= minimumPosition.Index)
                     return description;
                 Close(peer, group);
             }
-            ISnapshotReader? opened = source?.Open(group, atLeast);
-            if (opened is not null)
-                _openSnapshots.Add((peer, group), (opened, time.GetTimestamp()));
-            return opened?.Description;
+            ISnapshotReader? newReader = source?.Open(group, minimumPosition);
+            if (newReader is not null)
+                _openSnapshots.Add((peer, group), (newReader, timeProvider.GetTimestamp()));
+            return newReader?.Description;
         }
     }
 
     /// <summary>Reads from a snapshot. Returns null if it is no longer open.</summary>
-    public int? Read(NodeId peer, GroupId group, long id, long offset, Span<byte> destination)
+    public int? Read(NodeId peer, GroupId group, long snapshotId, long offset, Span<byte> destination)
     {
         lock (_lock)
         {
-            if (!_openSnapshots.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) entry) || entry.Reader.Description.Id != id)
+            if (!_openSnapshots.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) entry)
+                || entry.Reader.Description.Id != snapshotId)
                 return null;
-            _openSnapshots[(peer, group)] = (entry.Reader, time.GetTimestamp());
+            _openSnapshots[(peer, group)] = (entry.Reader, timeProvider.GetTimestamp());
             return entry.Reader.Read(offset, destination);
         }
     }
@@ -68,7 +69,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         foreach (((NodeId peer, GroupId group), (_, long usedAt)) in _openSnapshots.ToList())
         {
-            if (time.GetElapsedTime(usedAt) >= IdleTimeout)
+            if (timeProvider.GetElapsedTime(usedAt) >= IdleTimeout)
                 Close(peer, group);
         }
     }

@@ -10,10 +10,10 @@ namespace RaftKv.Testing.Network;
 public sealed class MemoryTransport : ITransport, IAsyncDisposable
 {
     private readonly MemoryNetwork _network;
-    private readonly TimeProvider _time;
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly TimeProvider _timeProvider;
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly Lock _lock = new();
-    private readonly SortedList<GroupId, CancellationTokenSource> _fetches = [];
+    private readonly SortedList<GroupId, CancellationTokenSource> _fetchCancellations = [];
     private readonly List<Task> _tasks = [];
     private volatile SortedList<NodeId, MemoryLink> _links = [];
     private volatile Dictionary<NodeId, LogFormatRange> _peerFormats = [];
@@ -22,7 +22,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         MemoryNetwork network, NodeId self, ITransportReceiver receiver, ISnapshotSource? snapshots, TimeProvider time)
     {
         _network = network;
-        _time = time;
+        _timeProvider = time;
         Self = self;
         Receiver = receiver;
         Snapshots = new MemorySnapshotRegistry(snapshots, time);
@@ -44,14 +44,16 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     {
         get
         {
-            Dictionary<NodeId, LogFormatRange> supported = [];
+            Dictionary<NodeId, LogFormatRange> currentFormats = [];
             foreach (NodeId peer in _links.Keys)
             {
                 if (_network.FindReachable(Self, peer)?.Receiver.Formats is { } formats)
-                    supported.Add(peer, formats);
+                    currentFormats.Add(peer, formats);
             }
-            Dictionary<NodeId, LogFormatRange> cached = _peerFormats;
-            return supported.Count == cached.Count && supported.All(cached.Contains) ? cached : _peerFormats = supported;
+            Dictionary<NodeId, LogFormatRange> cachedFormats = _peerFormats;
+            return currentFormats.Count == cachedFormats.Count && currentFormats.All(cachedFormats.Contains)
+                ? cachedFormats
+                : _peerFormats = currentFormats;
         }
     }
 
@@ -110,22 +112,22 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(peers);
         lock (_lock)
         {
-            if (_stopping.IsCancellationRequested)
+            if (_stopSource.IsCancellationRequested)
                 return;
-            SortedList<NodeId, MemoryLink> next = [];
+            SortedList<NodeId, MemoryLink> newLinks = [];
             foreach (NodeId peer in peers.Keys.Where(peer => peer != Self))
             {
                 if (!_links.TryGetValue(peer, out MemoryLink? link))
                 {
                     link = new MemoryLink(_network, this, peer);
-                    MemoryLink started = link;
-                    _tasks.Add(Task.Run(() => started.RunAsync(_stopping.Token)));
+                    MemoryLink startedLink = link;
+                    _tasks.Add(Task.Run(() => startedLink.RunAsync(_stopSource.Token)));
                 }
-                next.Add(peer, link);
+                newLinks.Add(peer, link);
             }
-            foreach (MemoryLink removed in _links.Values.Except(next.Values))
-                removed.Close();
-            _links = next;
+            foreach (MemoryLink removedLink in _links.Values.Except(newLinks.Values))
+                removedLink.Close();
+            _links = newLinks;
             _tasks.RemoveAll(task => task.IsCompleted);
         }
     }
@@ -137,12 +139,12 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         lock (_lock)
         {
             StopFetching(group);
-            if (!_stopping.IsCancellationRequested)
+            if (!_stopSource.IsCancellationRequested)
             {
-                CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
-                _fetches[group] = stop;
-                MemorySnapshotFetch fetch = new(_network, this, group, order, sink, _time);
-                _tasks.Add(Task.Run(() => fetch.RunAsync(stop.Token)));
+                CancellationTokenSource fetchCancellation = CancellationTokenSource.CreateLinkedTokenSource(_stopSource.Token);
+                _fetchCancellations[group] = fetchCancellation;
+                MemorySnapshotFetch fetch = new(_network, this, group, order, sink, _timeProvider);
+                _tasks.Add(Task.Run(() => fetch.RunAsync(fetchCancellation.Token)));
                 return;
             }
         }
@@ -154,8 +156,8 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     {
         lock (_lock)
         {
-            if (_fetches.Remove(group, out CancellationTokenSource? stop))
-                _ = stop.CancelAsync();
+            if (_fetchCancellations.Remove(group, out CancellationTokenSource? fetchCancellation))
+                _ = fetchCancellation.CancelAsync();
         }
     }
 
@@ -166,7 +168,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         Task[] tasks;
         lock (_lock)
         {
-            _ = _stopping.CancelAsync();
+            _ = _stopSource.CancelAsync();
             tasks = [.. _tasks];
         }
         await Task.WhenAll(tasks).ConfigureAwait(false);

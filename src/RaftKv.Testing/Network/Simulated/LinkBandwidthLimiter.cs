@@ -9,28 +9,29 @@ internal sealed class LinkBandwidthLimiter(EventQueue events)
     private const long QueueMicrosMax = 1_000_000;
 
     private readonly Dictionary<NodeId, long> _bytesPerSecond = [];
-    private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntil = [];
+    private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntilMicros = [];
 
     public bool IsLimited => _bytesPerSecond.Count > 0;
 
-    public void Limit(NodeId member, long bytesPerSecond) => _bytesPerSecond[member] = bytesPerSecond;
+    public void SetLimit(NodeId member, long bytesPerSecond) => _bytesPerSecond[member] = bytesPerSecond;
 
     public void RemoveLimits() => _bytesPerSecond.Clear();
 
     /// <summary>Returns the time to send the given number of bytes on an idle connection, in microseconds.</summary>
-    public long TransferMicros(NodeId from, NodeId to, int bytes) => _bytesPerSecond.Count == 0
+    public long TransferMicros(NodeId from, NodeId to, int byteCount) => _bytesPerSecond.Count == 0
         ? 0
-        : bytes * 1_000_000L / Math.Min(_bytesPerSecond.GetValueOrDefault(from, long.MaxValue), _bytesPerSecond.GetValueOrDefault(to, long.MaxValue));
+        : byteCount * 1_000_000L / Math.Min(
+            _bytesPerSecond.GetValueOrDefault(from, long.MaxValue), _bytesPerSecond.GetValueOrDefault(to, long.MaxValue));
 
     /// <summary>Queues a message. Returns the microseconds until it has been sent, or null if the queue is full.</summary>
-    public long? Enqueue(NodeId from, NodeId to, int bytes)
+    public long? Enqueue(NodeId from, NodeId to, int byteCount)
     {
-        if (TransferMicros(from, to, bytes) is not (> 0 and var micros))
+        if (TransferMicros(from, to, byteCount) is not (> 0 and var transferMicros))
             return 0;
-        long queueDelayMicros = Math.Max(0, _busyUntil.GetValueOrDefault((from, to)) - events.NowMicros);
+        long queueDelayMicros = Math.Max(0, _busyUntilMicros.GetValueOrDefault((from, to)) - events.NowMicros);
         if (queueDelayMicros > QueueMicrosMax)
             return null;
-        _busyUntil[(from, to)] = events.NowMicros + queueDelayMicros + micros;
-        return queueDelayMicros + micros;
+        _busyUntilMicros[(from, to)] = events.NowMicros + queueDelayMicros + transferMicros;
+        return queueDelayMicros + transferMicros;
     }
 }

@@ -19,7 +19,7 @@ public sealed class SimulatedNetwork
 
     private readonly EventQueue _events;
     private readonly SplittableRandom _random;
-    private readonly TraceHash _trace;
+    private readonly TraceHash _traceHash;
     private readonly Func<NodeId, INetworkMember> _getMember;
     private readonly HashSet<(NodeId From, NodeId To)> _cutLinks = [];
     private readonly HashSet<(NodeId From, NodeId To)> _firewalledLinks = [];
@@ -32,10 +32,10 @@ public sealed class SimulatedNetwork
     {
         _events = events;
         _random = random;
-        _trace = trace;
+        _traceHash = trace;
         _getMember = member;
         OpenSnapshots = new SimulatedSnapshotRegistry(events);
-        Bandwidth = new LinkBandwidthLimiter(events);
+        BandwidthLimiter = new LinkBandwidthLimiter(events);
     }
 
     /// <summary>How messages are treated from now on.</summary>
@@ -46,14 +46,14 @@ public sealed class SimulatedNetwork
 
     /// <summary>Whether any link is cut, clogged, lossy or slow.</summary>
     internal bool HasFaults => _cutLinks.Count + _firewalledLinks.Count + _deferredMessagesByLink.Count > 0 || Quarantine is not null
-        || Bandwidth.IsLimited
+        || BandwidthLimiter.IsLimited
         || Faults.LossChance + Faults.RepeatChance + Faults.LateChance + Faults.CorruptChance > 0
         || Faults.DelayMicrosMax > NetworkFaults.None.DelayMicrosMax;
 
     /// <summary>If set, decides whether a member may send its snapshot to another.</summary>
     internal Func<NodeId, NodeId, bool>? MaySendSnapshot { get; set; }
 
-    internal LinkBandwidthLimiter Bandwidth { get; }
+    internal LinkBandwidthLimiter BandwidthLimiter { get; }
 
     /// <summary>The number of messages that arrived.</summary>
     public long Delivered { get; private set; }
@@ -85,8 +85,8 @@ public sealed class SimulatedNetwork
     {
         _cutLinks.Clear();
         _firewalledLinks.Clear();
-        foreach (Action arrive in _deferredMessagesByLink.Values.SelectMany(delayed => delayed))
-            _events.ScheduleAfter(0, arrive);
+        foreach (Action onArrival in _deferredMessagesByLink.Values.SelectMany(deferredMessages => deferredMessages))
+            _events.ScheduleAfter(0, onArrival);
         _deferredMessagesByLink.Clear();
     }
 
@@ -115,56 +115,56 @@ public sealed class SimulatedNetwork
         _encodeBuffer.ResetWrittenCount();
         MessageCodec.Write(message, _encodeBuffer);
         ReadOnlySpan<byte> bytes = _encodeBuffer.WrittenSpan;
-        _trace.Add(_events.NowMicros, message.From.Value, message.To.Value, bytes.Length);
-        _trace.Add(bytes);
+        _traceHash.Add(_events.NowMicros, message.From.Value, message.To.Value, bytes.Length);
+        _traceHash.Add(bytes);
         if (_random.Chance(Faults.CorruptChance))
         {
             DecodeCorrupted([.. bytes]);
             return;
         }
-        if (Bandwidth.Enqueue(message.From, message.To, bytes.Length) is not { } queueDelayMicros)
+        if (BandwidthLimiter.Enqueue(message.From, message.To, bytes.Length) is not { } queueDelayMicros)
         {
             Lost++;
             return;
         }
-        for (int copies = RandomDeliveryCount(); copies > 0; copies--)
+        for (int copiesLeft = RandomDeliveryCount(); copiesLeft > 0; copiesLeft--)
         {
             if (DropAtRandom())
                 continue;
             if (!_messagePool.TryPop(out InFlightMessage? packet))
-                packet = new InFlightMessage(Arrive);
+                packet = new InFlightMessage(HandleArrival);
             packet.Fill(message.From, message.To, bytes);
             _events.ScheduleAfter(queueDelayMicros + RandomDelayMicros(), packet.ArrivalCallback);
         }
     }
 
-    internal void SendProgress(NodeId from, NodeId to, GroupId group, LogIndex applied)
+    internal void SendProgress(NodeId from, NodeId to, GroupId group, LogIndex appliedIndex)
     {
-        _trace.Add(_events.NowMicros, from.Value, to.Value, applied.Value);
-        Transmit(from, to, () => _getMember(to).PostInput(group, new PeerAppliedInput(from, applied)));
+        _traceHash.Add(_events.NowMicros, from.Value, to.Value, appliedIndex.Value);
+        Transmit(from, to, () => _getMember(to).PostInput(group, new PeerAppliedInput(from, appliedIndex)));
     }
 
     internal void SendMembers(NodeId from, NodeId to, MemberNotice notice)
     {
-        _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Index.Value);
+        _traceHash.Add(_events.NowMicros, from.Value, to.Value, notice.Index.Value);
         Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new MembersHeardInput(from, notice)));
     }
 
     internal void SendRepair(NodeId from, NodeId to, RepairNotice notice)
     {
-        _trace.Add(_events.NowMicros, from.Value, to.Value, notice is RepairAnswer response ? response.Entries.Length : -1);
+        _traceHash.Add(_events.NowMicros, from.Value, to.Value, notice is RepairAnswer response ? response.Entries.Length : -1);
         Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new RepairHeardInput(from, notice)));
     }
 
     internal void SendAttestation(NodeId from, NodeId to, AttestationNotice notice)
     {
-        _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Position.Index.Value);
+        _traceHash.Add(_events.NowMicros, from.Value, to.Value, notice.Position.Index.Value);
         Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new AttestationHeardInput(from, notice)));
     }
 
     internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        _trace.Add(_events.NowMicros, from.Value, to.Value, datagram.Length);
+        _traceHash.Add(_events.NowMicros, from.Value, to.Value, datagram.Length);
         Transmit(from, to, () => _getMember(to).ReceiveDatagram(from, group, datagram));
     }
 
@@ -197,7 +197,7 @@ public sealed class SimulatedNetwork
     internal SimulatedSnapshotRegistry OpenSnapshots { get; }
 
     internal bool IsActive(SimulatedSnapshotFetch fetch) =>
-        _fetches.TryGetValue((fetch.To, fetch.Group), out SimulatedSnapshotFetch? current) && current == fetch;
+        _fetches.TryGetValue((fetch.To, fetch.Group), out SimulatedSnapshotFetch? activeFetch) && activeFetch == fetch;
 
     internal void OnFetchEnded(SimulatedSnapshotFetch fetch)
     {
@@ -209,7 +209,7 @@ public sealed class SimulatedNetwork
     internal void SimulateRoundTrip(NodeId from, NodeId to, int bytes, Action onSuccess, Action onFailure)
     {
         bool isLost = _random.Chance(Faults.LossChance);
-        _events.ScheduleAfter(Bandwidth.TransferMicros(from, to, bytes) + RandomDelayMicros(), () =>
+        _events.ScheduleAfter(BandwidthLimiter.TransferMicros(from, to, bytes) + RandomDelayMicros(), () =>
         {
             if (isLost || _cutLinks.Contains((from, to)) || _cutLinks.Contains((to, from)))
                 onFailure();
@@ -221,16 +221,16 @@ public sealed class SimulatedNetwork
     /// <summary>Runs work on the member that serves a snapshot. Returns false if that member is not serving.</summary>
     internal bool TryRunOnSnapshotSource(NodeId from, Action<INetworkMember> work)
     {
-        bool served = false;
+        bool didRun = false;
         INetworkMember member = _getMember(from);
         member.RunForPeer(() =>
         {
             if (!member.ServesSnapshots)
                 return;
             work(member);
-            served = true;
+            didRun = true;
         });
-        return served;
+        return didRun;
     }
 
     private void Redial(Func<bool> isRefused, long pauseMicros, Action onRefused)
@@ -252,30 +252,30 @@ public sealed class SimulatedNetwork
         return isLost;
     }
 
-    private void Transmit(NodeId from, NodeId to, Action arrive)
+    private void Transmit(NodeId from, NodeId to, Action onArrival)
     {
-        for (int copies = RandomDeliveryCount(); copies > 0; copies--)
+        for (int copiesLeft = RandomDeliveryCount(); copiesLeft > 0; copiesLeft--)
         {
             if (!DropAtRandom())
-                _events.ScheduleAfter(RandomDelayMicros(), () => Arrive(from, to, arrive));
+                _events.ScheduleAfter(RandomDelayMicros(), () => HandleArrival(from, to, onArrival));
         }
     }
 
     private long RandomDelayMicros()
     {
-        long delay = Faults.DelayMicrosMin + _random.Next(Faults.DelayMicrosMax - Faults.DelayMicrosMin + 1);
+        long delayMicros = Faults.DelayMicrosMin + _random.Next(Faults.DelayMicrosMax - Faults.DelayMicrosMin + 1);
         if (_random.Chance(Faults.LateChance))
-            delay += _random.Next(Faults.LateMicrosMax + 1);
-        return delay;
+            delayMicros += _random.Next(Faults.LateMicrosMax + 1);
+        return delayMicros;
     }
 
-    private void Arrive(NodeId from, NodeId to, Action arrive)
+    private void HandleArrival(NodeId from, NodeId to, Action onArrival)
     {
-        if (!TryDefer(from, to, () => Arrive(from, to, arrive)) && CheckLink(from, to))
-            arrive();
+        if (!TryDefer(from, to, () => HandleArrival(from, to, onArrival)) && CheckLink(from, to))
+            onArrival();
     }
 
-    private void Arrive(InFlightMessage packet)
+    private void HandleArrival(InFlightMessage packet)
     {
         if (TryDefer(packet.From, packet.To, packet.ArrivalCallback))
             return;
@@ -284,12 +284,12 @@ public sealed class SimulatedNetwork
         _messagePool.Push(packet);
     }
 
-    private bool TryDefer(NodeId from, NodeId to, Action arrive)
+    private bool TryDefer(NodeId from, NodeId to, Action onArrival)
     {
         if (_deferredMessagesByLink.Count == 0 || IsQuarantined(from, to)
-            || !_deferredMessagesByLink.TryGetValue((from, to), out List<Action>? delayed))
+            || !_deferredMessagesByLink.TryGetValue((from, to), out List<Action>? deferredMessages))
             return false;
-        delayed.Add(arrive);
+        deferredMessages.Add(onArrival);
         return true;
     }
 

@@ -24,8 +24,8 @@ internal sealed class SimulatedSnapshotFetch(
 
     private long? _snapshotId;
     private long _receivedBytes;
-    private long _begunAt;
-    private long _lastProgressAt;
+    private long _startedAtMicros;
+    private long _lastProgressMicros;
 
     public NodeId To { get; } = to;
 
@@ -33,9 +33,9 @@ internal sealed class SimulatedSnapshotFetch(
 
     public void Start()
     {
-        _begunAt = _lastProgressAt = events.NowMicros;
-        if (sink.Held is { } received)
-            (_snapshotId, _receivedBytes) = (received.Id, received.Bytes);
+        _startedAtMicros = _lastProgressMicros = events.NowMicros;
+        if (sink.Held is { } receivedPrefix)
+            (_snapshotId, _receivedBytes) = (receivedPrefix.Id, receivedPrefix.Bytes);
         Connect();
     }
 
@@ -47,28 +47,29 @@ internal sealed class SimulatedSnapshotFetch(
 
     private void Connect() => SimulateRoundTrip(bytes: 0, () =>
     {
-        if (!network.TryRunOnSnapshotSource(request.From, Open))
+        if (!network.TryRunOnSnapshotSource(request.From, OpenSnapshot))
             Retry();
     });
 
     private void Retry()
     {
-        if (events.NowMicros - _lastProgressAt >= Math.Max(UnreachableTimeoutMicros, _lastProgressAt - _begunAt))
+        if (events.NowMicros - _lastProgressMicros >= Math.Max(UnreachableTimeoutMicros, _lastProgressMicros - _startedAtMicros))
             Abort($"member {request.From} has been away for as long as the transfer had run");
         else
             OnDisconnected();
     }
 
-    private void Open(INetworkMember source)
+    private void OpenSnapshot(INetworkMember source)
     {
-        ISnapshotReader? existing = network.OpenSnapshots.Find(request.From, To, Group);
-        if (existing is not null && existing.Description.Id == _snapshotId && existing.Description.Position.Index >= request.AtLeast.Index)
+        ISnapshotReader? existingReader = network.OpenSnapshots.Find(request.From, To, Group);
+        if (existingReader is not null && existingReader.Description.Id == _snapshotId
+            && existingReader.Description.Position.Index >= request.AtLeast.Index)
         {
-            events.ScheduleAfter(0, IfActive(() => Begin(existing.Description)));
+            events.ScheduleAfter(0, IfActive(() => BeginTransfer(existingReader.Description)));
             return;
         }
-        bool isAwaited = true;
-        bool TryEndWait() => Interlocked.Exchange(ref isAwaited, false) && network.IsActive(this);
+        bool isWaitingForOpen = true;
+        bool TryEndWait() => Interlocked.Exchange(ref isWaitingForOpen, false) && network.IsActive(this);
         void Fail()
         {
             if (TryEndWait())
@@ -78,20 +79,20 @@ internal sealed class SimulatedSnapshotFetch(
         source.OpenSnapshot(Group, request.AtLeast, opened => OnOpened(opened, TryEndWait()), Fail);
     }
 
-    private void OnOpened(ISnapshotReader? reader, bool isAwaited)
+    private void OnOpened(ISnapshotReader? reader, bool isWaitingForOpen)
     {
-        if (isAwaited && reader is not null && network.MaySendSnapshot?.Invoke(request.From, To) != false)
+        if (isWaitingForOpen && reader is not null && network.MaySendSnapshot?.Invoke(request.From, To) != false)
         {
             network.OpenSnapshots.Add(request.From, To, Group, reader);
-            Begin(reader.Description);
+            BeginTransfer(reader.Description);
             return;
         }
         reader?.Dispose();
-        if (isAwaited)
+        if (isWaitingForOpen)
             Abort($"member {request.From} has no state that includes {request.AtLeast}");
     }
 
-    private void Begin(SnapshotDescription description)
+    private void BeginTransfer(SnapshotDescription description)
     {
         if (description.Id != _snapshotId)
             _receivedBytes = 0;
@@ -104,7 +105,7 @@ internal sealed class SimulatedSnapshotFetch(
     {
         byte[] chunk = new byte[ChunkBytes];
         int? count = null;
-        string? refusal = null;
+        string? refusalReason = null;
         network.TryRunOnSnapshotSource(request.From, _ =>
         {
             try
@@ -113,13 +114,13 @@ internal sealed class SimulatedSnapshotFetch(
             }
             catch (Exception e) when (e is OperationCanceledException or StorageCorruptException)
             {
-                refusal = e.Message;
+                refusalReason = e.Message;
             }
         });
-        if (refusal is not null)
+        if (refusalReason is not null)
         {
             network.OpenSnapshots.Close(request.From, To, Group);
-            Abort($"member {request.From} refused: {refusal}");
+            Abort($"member {request.From} refused: {refusalReason}");
             return;
         }
         if (count is null)
@@ -134,7 +135,7 @@ internal sealed class SimulatedSnapshotFetch(
     {
         runOnReceiver(() => sink.Write(_receivedBytes, chunk.Span));
         _receivedBytes += chunk.Length;
-        _lastProgressAt = events.NowMicros;
+        _lastProgressMicros = events.NowMicros;
         FetchNextChunk();
     }
 
@@ -154,7 +155,7 @@ internal sealed class SimulatedSnapshotFetch(
 
     private void OnDisconnected()
     {
-        if (events.NowMicros - _lastProgressAt > StallTimeoutMicros)
+        if (events.NowMicros - _lastProgressMicros > StallTimeoutMicros)
             Abort("nothing has come for a long time");
         else
             events.ScheduleAfter(RetryMicros, IfActive(Connect));

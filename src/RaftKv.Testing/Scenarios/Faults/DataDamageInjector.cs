@@ -26,7 +26,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
 
     /// <summary>Runs a step whose argument is a member.</summary>
     /// <returns>False if the verb is not a damage step.</returns>
-    public bool TryRun(string verb, SimulatedNode node, DiskFaultPlan plan)
+    public bool TryRunStep(string verb, SimulatedNode node, DiskFaultPlan plan)
     {
         switch (verb)
         {
@@ -37,7 +37,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
                 (plan.MayDamageLog, plan.MisdirectsLogWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "logstrays");
                 return true;
             case "wipe":
-                Wipe(node);
+                WipeDisk(node);
                 return true;
             case "copy":
                 CopyDisk(node);
@@ -52,7 +52,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
 
     /// <summary>Runs a step whose arguments are a member and a number.</summary>
     /// <returns>False if the verb is not a damage step.</returns>
-    public bool TryRun(string verb, SimulatedNode node, DiskFaultPlan plan, long number)
+    public bool TryRunStep(string verb, SimulatedNode node, DiskFaultPlan plan, long number)
     {
         switch (verb)
         {
@@ -85,7 +85,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     // Flips a bit in the next command before it is applied. The log stays correct, but the member's state diverges.
     private void CorruptNextCommand(SimulatedNode node, long bit) => node.CommandCorruptor = command =>
     {
-        if (command.Payload.IsEmpty || node.ActionsBlockingCorruption > 0 || !faultTracker.TryMarkDiverged(node.Id, command.Position.Index))
+        if (command.Payload.IsEmpty || node.CorruptionBlockingActionCount > 0 || !faultTracker.TryMarkDiverged(node.Id, command.Position.Index))
             return command;
         node.CommandCorruptor = null;
         byte[] bytes = command.Payload.ToArray();
@@ -115,13 +115,13 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     // Flips a bit in the log store's file. At its next start, the store silently loses every flush from that point on.
     private void CorruptLogStore(SimulatedNode node, long offset)
     {
-        (long from, long to) = SimulatedLogStore.DetectableDamageRange(node.Disk.CopyFlushed());
-        if (to > from && faultTracker.TryMarkDamaged(node.Id))
-            node.Disk.Corrupt(SimulatedLogStore.Path, from + (offset % (to - from)));
+        (long startOffset, long endOffset) = SimulatedLogStore.DetectableDamageRange(node.Disk.CopyFlushed());
+        if (endOffset > startOffset && faultTracker.TryMarkDamaged(node.Id))
+            node.Disk.Corrupt(SimulatedLogStore.Path, startOffset + (offset % (endOffset - startOffset)));
     }
 
     // Gives the member an empty disk.
-    private void Wipe(SimulatedNode node)
+    private void WipeDisk(SimulatedNode node)
     {
         if (faultTracker.TryMarkWiped(node))
             node.Wipe(waits: faultTracker.HasMembershipChanged);
@@ -146,9 +146,9 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
         if (!hasCopy || cluster.Network.Quarantine is not null || cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
             return;
         RaftStatus status = leader.Driver!.Status;
-        LogIndex acknowledged = status.Peers.FirstOrDefault(peer => peer.Peer == node.Id).Match;
+        LogIndex acknowledgedIndex = status.Peers.FirstOrDefault(peer => peer.Peer == node.Id).Match;
         bool isDetectable = leader != node && status.Term == copy!.Term && leader.Id == copy.Leader && status.Commit > copy.LastIndex
-            && acknowledged > copy.LastIndex;
+            && acknowledgedIndex > copy.LastIndex;
         if (!isDetectable || !faultTracker.TryMarkWiped(node))
             return;
         node.RestoreDisk(copy!.Files);
@@ -162,23 +162,23 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             // The copy was already damaged.
             cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
         }
-        ScheduleRollbackCheck(node, acknowledged, leader, status.Term, DetectionTicksMax);
+        ScheduleRollbackCheck(node, acknowledgedIndex, leader, status.Term, DetectionTicksMax);
     }
 
     // Checks the rolled-back member on every tick. If the copy is from before the member's incarnation was recorded, the member just catches up from
     // the leader. If the leader is lost before the rollback is detected, it becomes undetectable, so the disk is wiped.
-    private void ScheduleRollbackCheck(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks) =>
-        cluster.Events.ScheduleAfter(cluster.Options.TickMicros, () => CheckRollback(node, acknowledged, leader, term, ticks));
+    private void ScheduleRollbackCheck(SimulatedNode node, LogIndex acknowledgedIndex, SimulatedNode leader, Term term, int ticksLeft) =>
+        cluster.Events.ScheduleAfter(cluster.Options.TickMicros, () => CheckRollback(node, acknowledgedIndex, leader, term, ticksLeft));
 
-    private void CheckRollback(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks)
+    private void CheckRollback(SimulatedNode node, LogIndex acknowledgedIndex, SimulatedNode leader, Term term, int ticksLeft)
     {
         bool isDetected = node.IsUp && !node.IsWorking;
-        if (node.IsWorking && !node.IsPaused && node.Driver!.Status.Durable >= acknowledged)
+        if (node.IsWorking && !node.IsPaused && node.Driver!.Status.Durable >= acknowledgedIndex)
         {
             cluster.Network.Quarantine = null;
             return;
         }
-        bool shouldWipe = isDetected || (ticks == 0 && !MustHaveDetectedRollback(node, leader)) || !node.IsUp || node.IsPaused
+        bool shouldWipe = isDetected || (ticksLeft == 0 && !MustHaveDetectedRollback(node, leader)) || !node.IsUp || node.IsPaused
             || node.Conditions.DiskHangs
             || leader is not { IsWorking: true, IsPaused: false } || leader.Driver!.Role != Role.Leader || leader.Driver.Term != term;
         if (shouldWipe)
@@ -186,13 +186,13 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             cluster.Network.Quarantine = null;
             node.Wipe(waits: faultTracker.HasMembershipChanged);
         }
-        else if (ticks == 0)
+        else if (ticksLeft == 0)
         {
             throw new SimulationException(
                 $"Member {node.Id} did not stop after leader {leader.Id} detected that the member's disk was replaced with an older copy.");
         }
         else
-            ScheduleRollbackCheck(node, acknowledged, leader, term, ticks - 1);
+            ScheduleRollbackCheck(node, acknowledgedIndex, leader, term, ticksLeft - 1);
     }
 
     // Whether the member has heard from the leader and has its own incarnation in its configuration. It must then have detected the rollback.
@@ -202,21 +202,22 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     // Returns the ranges where damage is detectable: all earlier segments, and the last segment up to the start of its last batch.
     private static IEnumerable<(string File, long Bytes)> RangesBeforeLastBatch(SimulatedNode node, DiskFaultPlan plan)
     {
-        SimulatedDisk flushed = node.Disk.CopyFlushed();
-        if (Verify(flushed) is not { IsSound: true } log)
+        SimulatedDisk flushedDisk = node.Disk.CopyFlushed();
+        if (VerifyLog(flushedDisk) is not { IsSound: true } verification)
             yield break;
-        foreach (WalSegmentInfo segment in log.Segments.SkipLast(1))
+        foreach (WalSegmentInfo segment in verification.Segments.SkipLast(1))
             yield return ($"{LogDirectory}/{segment.File}", segment.UsedBytes);
-        if (log.Segments.Count == 0)
+        if (verification.Segments.Count == 0)
             yield break;
-        WalSegmentInfo last = log.Segments[^1];
-        long lastBatchOffset = plan.WriteOffsetsOf($"{LogDirectory}/{last.File}").Where(offset => offset < last.UsedBytes).DefaultIfEmpty(0).Max();
-        IReadOnlyList<WalRecordInfo> records = WalInspector.Records(flushed.Root.OpenDirectory(LogDirectory), last.File);
+        WalSegmentInfo lastSegment = verification.Segments[^1];
+        long lastBatchOffset = plan.WriteOffsetsOf($"{LogDirectory}/{lastSegment.File}").Where(
+            offset => offset < lastSegment.UsedBytes).DefaultIfEmpty(0).Max();
+        IReadOnlyList<WalRecordInfo> records = WalInspector.Records(flushedDisk.Root.OpenDirectory(LogDirectory), lastSegment.File);
         if (records.Any(record => record.Offset == lastBatchOffset))
-            yield return ($"{LogDirectory}/{last.File}", lastBatchOffset);
+            yield return ($"{LogDirectory}/{lastSegment.File}", lastBatchOffset);
     }
 
-    private static WalVerification? Verify(SimulatedDisk disk)
+    private static WalVerification? VerifyLog(SimulatedDisk disk)
     {
         try
         {

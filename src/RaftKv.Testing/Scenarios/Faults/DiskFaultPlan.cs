@@ -56,7 +56,8 @@ internal sealed class DiskFaultPlan
     }
 
     /// <summary>Returns the offsets of the writes to a log file, since its header was last written.</summary>
-    public IReadOnlyList<long> WriteOffsetsOf(string logFile) => _logWriteOffsets.TryGetValue(logFile, out List<long>? writes) ? writes : [];
+    public IReadOnlyList<long> WriteOffsetsOf(string logFile) =>
+        _logWriteOffsets.TryGetValue(logFile, out List<long>? writeOffsets) ? writeOffsets : [];
 
     private DiskFault ChooseFault(DiskOperation operation)
     {
@@ -103,10 +104,10 @@ internal sealed class DiskFaultPlan
 
     private void RecordLogWrite(DiskOperation operation)
     {
-        if (!_logWriteOffsets.TryGetValue(operation.Path, out List<long>? writes))
-            _logWriteOffsets.Add(operation.Path, writes = []);
+        if (!_logWriteOffsets.TryGetValue(operation.Path, out List<long>? writeOffsets))
+            _logWriteOffsets.Add(operation.Path, writeOffsets = []);
         if (operation.Offset == 0)
-            writes.Clear();
-        writes.Add(operation.Offset);
+            writeOffsets.Clear();
+        writeOffsets.Add(operation.Offset);
     }
 }

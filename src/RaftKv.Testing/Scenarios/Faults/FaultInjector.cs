@@ -71,7 +71,7 @@ internal sealed class FaultInjector
     private readonly SimulatedCluster _cluster;
     private readonly FaultTracker _faultTracker;
     private readonly DataDamageInjector _damageInjector;
-    private readonly MembershipStepRunner _membership;
+    private readonly MembershipStepRunner _membershipSteps;
     private readonly GracefulRestarter _restarter;
     private readonly Func<int, LogFormatRange> _formatsOfBuild;
     private readonly List<DiskFaultPlan> _diskPlans = [];
@@ -86,7 +86,7 @@ internal sealed class FaultInjector
         _formatsOfBuild = formatsOfBuild;
         _faultTracker = faultTracker;
         _damageInjector = new DataDamageInjector(cluster, faultTracker);
-        _membership = new MembershipStepRunner(cluster, faultTracker);
+        _membershipSteps = new MembershipStepRunner(cluster, faultTracker);
         _restarter = new GracefulRestarter(cluster, drain, CancelCrashesAndStart);
         _newestBuild = SimulatedBuilds.BuildNumberOf(cluster.Options.Formats);
         GetDiskPlan(cluster.Nodes[0]);
@@ -100,7 +100,7 @@ internal sealed class FaultInjector
 
     /// <summary>Runs a step in which the word <c>leader</c> has been replaced by a number.</summary>
     /// <exception cref="FormatException">The text is not a valid fault step.</exception>
-    public void Run(string step)
+    public void RunStep(string step)
     {
         string[] parts = step.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         long[] numbers = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
@@ -110,13 +110,13 @@ internal sealed class FaultInjector
                 _cluster.Network.Heal();
                 break;
             case ("come", []):
-                _membership.AddMember();
+                _membershipSteps.AddMember();
                 break;
             case ("learner", []):
-                _membership.AddMember(asLearner: true);
+                _membershipSteps.AddMember(asLearner: true);
                 break;
             case ("witness", []):
-                _membership.AddWitness();
+                _membershipSteps.AddWitness();
                 break;
             case ("activate", []):
                 ActivateFormat();
@@ -125,12 +125,12 @@ internal sealed class FaultInjector
                 foreach (SimulatedNode node in _cluster.Nodes.Where(node => !node.IsUp))
                     CancelCrashesAndStart(node);
                 break;
-            case ("installpower", [var operation]):
+            case ("installpower", [var operationsUntilCrash]):
                 foreach (SimulatedNode node in _cluster.Nodes)
-                    node.BeforeSnapshotInstall = () => CutPowerDuringInstall(node, operation);
+                    node.BeforeSnapshotInstall = () => CutPowerDuringInstall(node, operationsUntilCrash);
                 break;
-            case ("weather", [var loss, var repeat, var late, var corrupt, var delay]):
-                _cluster.Network.Faults = CreateNetworkFaults(loss, repeat, late, corrupt, delay);
+            case ("weather", [var lossPerMille, var duplicatePerMille, var latePerMille, var corruptPerMille, var delayMicrosMax]):
+                _cluster.Network.Faults = CreateNetworkFaults(lossPerMille, duplicatePerMille, latePerMille, corruptPerMille, delayMicrosMax);
                 break;
             case ("part", [var memberMask]):
                 Partition(memberMask);
@@ -142,21 +142,21 @@ internal sealed class FaultInjector
                 _cluster.Network.RejectConnections(new NodeId(first), new NodeId(other));
                 break;
             case ("refuse", [var member, var peer]) when IsMember(member):
-                Node(member).PostInput(new PeerGoneInput(new NodeId(peer)));
+                GetNode(member).PostInput(new PeerGoneInput(new NodeId(peer)));
                 break;
             case ("narrow" or "bandwidth", [var member, var bytesPerSecond]):
-                _cluster.Network.Bandwidth.Limit(new NodeId(member), bytesPerSecond);
+                _cluster.Network.BandwidthLimiter.SetLimit(new NodeId(member), bytesPerSecond);
                 break;
             case ("clog", [var from, var to]):
                 _cluster.Network.Clog(new NodeId(from), new NodeId(to));
                 break;
             case (var verb, [var member]) when IsMember(member):
-                ApplyToMember(verb, Node(member), GetDiskPlan(Node(member)));
+                ApplyToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)));
                 break;
             case (var verb, [var member, var number]) when IsMember(member):
-                ApplyToMember(verb, Node(member), GetDiskPlan(Node(member)), number);
+                ApplyToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)), number);
                 break;
-            case (_, [> 0 and var absent, ..]) when absent > _cluster.Options.Members:
+            case (_, [> 0 and var absentMemberId, ..]) when absentMemberId > _cluster.Options.Members:
                 break;
             default:
                 throw new FormatException($"'{step}' is not a valid fault for a cluster of {_cluster.Options.Members} members.");
@@ -167,7 +167,7 @@ internal sealed class FaultInjector
     public void ActivateFormat()
     {
         WasFormatActivationRequested = true;
-        _membership.ActivateFormat();
+        _membershipSteps.ActivateFormat();
     }
 
     /// <summary>Clears all faults of a member, and makes sure that it runs the newest build.</summary>
@@ -187,19 +187,20 @@ internal sealed class FaultInjector
         Start(node);
     }
 
-    private static NetworkFaults CreateNetworkFaults(long loss, long repeat, long late, long corrupt, long delay) => new()
+    private static NetworkFaults CreateNetworkFaults(
+        long lossPerMille, long duplicatePerMille, long latePerMille, long corruptPerMille, long delayMicrosMax) => new()
     {
-        LossChance = loss / 1000.0,
-        RepeatChance = repeat / 1000.0,
-        LateChance = late / 1000.0,
-        CorruptChance = corrupt / 1000.0,
-        DelayMicrosMax = delay,
+        LossChance = lossPerMille / 1000.0,
+        RepeatChance = duplicatePerMille / 1000.0,
+        LateChance = latePerMille / 1000.0,
+        CorruptChance = corruptPerMille / 1000.0,
+        DelayMicrosMax = delayMicrosMax,
     };
 
     // A step for a member that was never added does nothing.
-    private bool IsMember(long number) => number >= 1 && number <= _cluster.Nodes.Count;
+    private bool IsMember(long memberId) => memberId >= 1 && memberId <= _cluster.Nodes.Count;
 
-    private SimulatedNode Node(long number) => _cluster.Node(new NodeId(number));
+    private SimulatedNode GetNode(long memberId) => _cluster.Node(new NodeId(memberId));
 
     private void ApplyToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan)
     {
@@ -256,7 +257,7 @@ internal sealed class FaultInjector
             case "crash" or "kill" or "stop" or "transfer":
                 break;
             default:
-                if (!_damageInjector.TryRun(verb, node, diskPlan) && !_membership.TryRun(verb, node.Id))
+                if (!_damageInjector.TryRunStep(verb, node, diskPlan) && !_membershipSteps.TryRun(verb, node.Id))
                     throw new FormatException($"'{verb} {node.Id}' is not a valid fault.");
                 break;
         }
@@ -285,7 +286,7 @@ internal sealed class FaultInjector
                 node.Conditions.WallClockErrorMicros = number;
                 break;
             case "restart":
-                _restarter.Begin(node, number);
+                _restarter.BeginRestart(node, number);
                 break;
             case "memory":
                 node.Conditions.EntryBytesMax = number;
@@ -297,28 +298,28 @@ internal sealed class FaultInjector
                 node.Conditions.DiskMicrosMax = number;
                 break;
             default:
-                if (_damageInjector.TryRun(verb, node, diskPlan, number))
+                if (_damageInjector.TryRunStep(verb, node, diskPlan, number))
                     break;
                 throw new FormatException($"'{verb} {node.Id} {number}' is not a valid fault.");
         }
     }
 
-    private void CutPowerDuringInstall(SimulatedNode installing, long operation)
+    private void CutPowerDuringInstall(SimulatedNode installingNode, long operationsUntilCrash)
     {
         foreach (SimulatedNode node in _cluster.Nodes)
             node.BeforeSnapshotInstall = null;
-        GetDiskPlan(installing).CrashAtOperation = installing.Disk.Operations + operation;
-        OnInstallPowerCut?.Invoke(installing.Id);
+        GetDiskPlan(installingNode).CrashAtOperation = installingNode.Disk.Operations + operationsUntilCrash;
+        OnInstallPowerCut?.Invoke(installingNode.Id);
     }
 
     private void Partition(long memberMask)
     {
-        foreach (SimulatedNode first in _cluster.Nodes)
+        foreach (SimulatedNode firstNode in _cluster.Nodes)
         {
-            foreach (SimulatedNode other in _cluster.Nodes)
+            foreach (SimulatedNode otherNode in _cluster.Nodes)
             {
-                if ((memberMask >> (int)(first.Id.Value - 1) & 1) != (memberMask >> (int)(other.Id.Value - 1) & 1))
-                    _cluster.Network.Cut(first.Id, other.Id);
+                if ((memberMask >> (int)(firstNode.Id.Value - 1) & 1) != (memberMask >> (int)(otherNode.Id.Value - 1) & 1))
+                    _cluster.Network.Cut(firstNode.Id, otherNode.Id);
             }
         }
     }

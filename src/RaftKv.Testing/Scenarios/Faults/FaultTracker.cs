@@ -21,20 +21,20 @@ internal sealed class FaultTracker
 
     // The damaged members, each with whether its disk was replaced afterwards.
     private readonly SortedDictionary<NodeId, bool> _damagedMembers = [];
-    private readonly HashSet<NodeId> _lostDisks = [];
+    private readonly HashSet<NodeId> _membersWithLostDisk = [];
 
     // The members whose state machine applied a corrupted command, each with the first such index.
     private readonly SortedDictionary<NodeId, LogIndex> _divergedAtIndex = [];
 
     // The members that are fetching a snapshot from a member whose state has diverged.
-    private readonly SortedSet<NodeId> _fetchingDivergedState = [];
+    private readonly SortedSet<NodeId> _membersFetchingDivergedState = [];
     private readonly SortedDictionary<NodeId, long> _divergenceChangeCounts = [];
-    private readonly SortedSet<NodeId> _removalRequested = [];
+    private readonly SortedSet<NodeId> _membersRequestedForRemoval = [];
     private readonly SortedSet<NodeId> _allTimeMembers = [];
     private readonly List<(SimulatedMembership Request, SimulatedNode Node, long Boot)> _pendingChanges = [];
 
     // The members whose incarnation is in every voter's configuration, so that a replaced disk is detected.
-    private readonly SortedSet<NodeId> _recordedIncarnations = [];
+    private readonly SortedSet<NodeId> _membersWithRecordedIncarnation = [];
     private Configuration _settledConfig;
     private Configuration _latestConfig;
     private bool _isMembershipChanging;
@@ -56,7 +56,7 @@ internal sealed class FaultTracker
 
     /// <summary>Whether the files on a member's current disk are damaged. A replacement disk starts out undamaged.</summary>
     public bool AreFilesDamaged(NodeId member) =>
-        (_damagedMembers.TryGetValue(member, out bool isReplaced) && !isReplaced) || _divergedAtIndex.ContainsKey(member);
+        (_damagedMembers.TryGetValue(member, out bool isDiskReplaced) && !isDiskReplaced) || _divergedAtIndex.ContainsKey(member);
 
     /// <summary>Whether a member's state has diverged through a corrupted command, and has not been repaired.</summary>
     public bool IsDiverged(NodeId member) => _divergedAtIndex.ContainsKey(member);
@@ -76,9 +76,10 @@ internal sealed class FaultTracker
         get
         {
             // During a membership change, the leader's configuration is newer than the settled one.
-            Configuration current = _cluster.Leader?.Driver?.Status.Configuration ?? _settledConfig;
-            return _divergenceChangeCounts.Keys.Union(_damagedMembers.Keys).Count(member => _settledConfig.IsVoter(member) || current.IsVoter(member))
-                > (Math.Min(_settledConfig.Voters.Length, current.Voters.Length) - 1) / 2;
+            Configuration currentConfig = _cluster.Leader?.Driver?.Status.Configuration ?? _settledConfig;
+            return _divergenceChangeCounts.Keys.Union(_damagedMembers.Keys).Count(
+                member => _settledConfig.IsVoter(member) || currentConfig.IsVoter(member))
+                > (Math.Min(_settledConfig.Voters.Length, currentConfig.Voters.Length) - 1) / 2;
         }
     }
 
@@ -86,7 +87,7 @@ internal sealed class FaultTracker
     public bool IsDiskReplaced(NodeId member) => _damagedMembers.GetValueOrDefault(member);
 
     /// <summary>Like <c>IsDiskReplaced</c>, but also true if the new disk was damaged afterwards.</summary>
-    public bool HasLostDisk(NodeId member) => _lostDisks.Contains(member);
+    public bool HasLostDisk(NodeId member) => _membersWithLostDisk.Contains(member);
 
     /// <summary>The members whose disks were replaced, and whose new disks the cluster has not accepted yet.</summary>
     public IEnumerable<NodeId> MembersAwaitingReadmission => _damagedMembers.Where(member => member.Value).Select(member => member.Key)
@@ -121,7 +122,7 @@ internal sealed class FaultTracker
     public bool IsVoter(NodeId node) => _settledConfig.IsVoter(node);
 
     /// <summary>Whether a member's removal was ever requested.</summary>
-    public bool WasRemovalRequested(NodeId node) => _removalRequested.Contains(node);
+    public bool WasRemovalRequested(NodeId node) => _membersRequestedForRemoval.Contains(node);
 
     /// <summary>
     /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe that it was.
@@ -159,9 +160,9 @@ internal sealed class FaultTracker
     public bool MaySendSnapshot(NodeId from, NodeId to)
     {
         if (!_divergedAtIndex.TryGetValue(from, out LogIndex index))
-            _fetchingDivergedState.Remove(to);
+            _membersFetchingDivergedState.Remove(to);
         else if (TryMarkDiverged(to, index))
-            _fetchingDivergedState.Add(to);
+            _membersFetchingDivergedState.Add(to);
         else
             return false;
         return true;
@@ -170,7 +171,7 @@ internal sealed class FaultTracker
     /// <summary>Records that a member has installed another member's snapshot.</summary>
     public void OnSnapshotInstalled(NodeId member)
     {
-        if (!_fetchingDivergedState.Remove(member))
+        if (!_membersFetchingDivergedState.Remove(member))
             MarkRepaired(member);
     }
 
@@ -179,7 +180,7 @@ internal sealed class FaultTracker
     /// </summary>
     public void OnRestarted(SimulatedNode node)
     {
-        _fetchingDivergedState.Remove(node.Id);
+        _membersFetchingDivergedState.Remove(node.Id);
         if (_divergedAtIndex.TryGetValue(node.Id, out LogIndex index) && node.Machine!.Applied.Index < index)
             MarkRepaired(node.Id);
     }
@@ -192,10 +193,10 @@ internal sealed class FaultTracker
     public bool TryMarkWiped(SimulatedNode node)
     {
         Refresh();
-        if (!_supportsSnapshots || !_recordedIncarnations.Contains(node.Id) || !TryMarkDamaged(node.Id))
+        if (!_supportsSnapshots || !_membersWithRecordedIncarnation.Contains(node.Id) || !TryMarkDamaged(node.Id))
             return false;
         _damagedMembers[node.Id] = true;
-        _lostDisks.Add(node.Id);
+        _membersWithLostDisk.Add(node.Id);
         MarkRepaired(node.Id);
         return true;
     }
@@ -212,8 +213,8 @@ internal sealed class FaultTracker
         if (_isMembershipChanging || !_settledConfig.IsVoter(member) || _settledConfig.Voters.Length <= votersMin
             || (isReplaced && !_supportsSnapshots))
             return false;
-        NodeId[] remaining = [.. _settledConfig.Voters.ToArray().Where(voter => voter != member)];
-        return HasIntactQuorum(remaining, NodeId.None);
+        NodeId[] remainingVoters = [.. _settledConfig.Voters.ToArray().Where(voter => voter != member)];
+        return HasIntactQuorum(remainingVoters, NodeId.None);
     }
 
     /// <summary>Whether a node is a learner in the last settled configuration.</summary>
@@ -223,12 +224,12 @@ internal sealed class FaultTracker
     public bool MayAddMember() => _supportsSnapshots && !IsMembershipChanging;
 
     /// <summary>Records that a membership change was requested.</summary>
-    public void OnChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leaving)
+    public void OnChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leavingMember)
     {
         (_isMembershipChanging, HasMembershipChanged) = (true, true);
         _pendingChanges.Add((change, node, node.BootNumber));
-        if (leaving != NodeId.None)
-            _removalRequested.Add(leaving);
+        if (leavingMember != NodeId.None)
+            _membersRequestedForRemoval.Add(leavingMember);
     }
 
     /// <summary>Updates the settled configuration and the damage records from the leader's status.</summary>
@@ -240,10 +241,10 @@ internal sealed class FaultTracker
         RaftStatus status = leader.Driver!.Status;
         Configuration config = _latestConfig = status.Configuration;
         // Also check the leader's own disk, because a slow leader can commit with its followers' acknowledgements alone.
-        bool isOnAllVoters = LogIndex.Min(status.Commit, status.Durable) >= status.ConfigurationIndex && !config.IsJoint
+        bool isConfigOnAllVoters = LogIndex.Min(status.Commit, status.Durable) >= status.ConfigurationIndex && !config.IsJoint
             && status.Peers.All(peer => !config.IsVoter(peer.Peer) || HasConfiguration(peer, status));
-        foreach (MemberIncarnation incarnation in isOnAllVoters ? config.Incarnations : [])
-            _recordedIncarnations.Add(incarnation.Node);
+        foreach (MemberIncarnation incarnation in isConfigOnAllVoters ? config.Incarnations : [])
+            _membersWithRecordedIncarnation.Add(incarnation.Node);
         bool isSettled = status.Commit == status.Last.Index && status.Last.Term == status.Term && !config.IsJoint && config.Joining.IsEmpty;
         if (!isSettled)
             return;
@@ -252,12 +253,12 @@ internal sealed class FaultTracker
         foreach (NodeId member in _damagedMembers.Keys.ToArray())
         {
             // A member is intact again once all voters have recorded its new disk. A voter without that record would refuse to vote for the member.
-            bool isIntact = _damagedMembers[member] && isOnAllVoters && _cluster.Network.Quarantine?.Member != member
+            bool isIntact = _damagedMembers[member] && isConfigOnAllVoters && _cluster.Network.Quarantine?.Member != member
                 && config.IsMember(member) && config.IncarnationOf(member) == _cluster.Node(member).Incarnation;
             if (isIntact)
             {
                 _damagedMembers.Remove(member);
-                _lostDisks.Remove(member);
+                _membersWithLostDisk.Remove(member);
             }
         }
     }
@@ -284,9 +285,9 @@ internal sealed class FaultTracker
     private bool HasConfiguration(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
         && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).Incarnation;
 
-    private bool HasIntactQuorum(ReadOnlySpan<NodeId> voters, NodeId alsoDamaged)
+    private bool HasIntactQuorum(ReadOnlySpan<NodeId> voters, NodeId extraDamagedMember)
     {
-        int damagedCount = alsoDamaged == NodeId.None ? 0 : 1;
+        int damagedCount = extraDamagedMember == NodeId.None ? 0 : 1;
         foreach (NodeId voter in voters)
             damagedCount += IsDamaged(voter) ? 1 : 0;
         return damagedCount <= (voters.Length - 1) / 2;

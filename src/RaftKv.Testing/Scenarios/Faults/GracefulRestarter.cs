@@ -11,34 +11,35 @@ internal sealed class GracefulRestarter(SimulatedCluster cluster, Func<Simulated
     private const long PollMicros = 10_000;
 
     /// <summary>Begins the restart. It is abandoned if another step ends or starts the member's process.</summary>
-    public void Begin(SimulatedNode node, long downtimeMicros)
+    public void BeginRestart(SimulatedNode node, long downtimeMicros)
     {
         if (!node.IsWorking || node.IsPaused)
             return;
         long bootNumber = node.BootNumber;
-        Task drained = drain(node);
-        PollUntil(node, bootNumber, () => drained.IsCompleted, () =>
+        Task drainTask = drain(node);
+        PollUntil(node, bootNumber, () => drainTask.IsCompleted, () =>
         {
-            drained.GetAwaiter().GetResult();
+            drainTask.GetAwaiter().GetResult();
             node.Stop();
-            PollUntil(node, bootNumber, () => !node.IsWorking, () => Exit(node, downtimeMicros));
+            PollUntil(node, bootNumber, () => !node.IsWorking, () => ExitProcess(node, downtimeMicros));
         });
     }
 
-    private void Exit(SimulatedNode node, long downtimeMicros)
+    private void ExitProcess(SimulatedNode node, long downtimeMicros)
     {
         node.Exit();
-        long end = cluster.NowMicros + downtimeMicros;
-        PollUntil(node, node.BootNumber, () => cluster.NowMicros >= end, () => start(node));
+        long restartAtMicros = cluster.NowMicros + downtimeMicros;
+        PollUntil(node, node.BootNumber, () => cluster.NowMicros >= restartAtMicros, () => start(node));
     }
 
-    private void PollUntil(SimulatedNode node, long bootNumber, Func<bool> condition, Action next) => cluster.Events.ScheduleAfter(PollMicros, () =>
+    private void PollUntil(SimulatedNode node, long bootNumber, Func<bool> condition, Action continuation) => cluster.Events.ScheduleAfter(
+        PollMicros, () =>
     {
         if (node.BootNumber != bootNumber)
             return;
         if (!node.IsPaused && condition())
-            next();
+            continuation();
         else
-            PollUntil(node, bootNumber, condition, next);
+            PollUntil(node, bootNumber, condition, continuation);
     });
 }

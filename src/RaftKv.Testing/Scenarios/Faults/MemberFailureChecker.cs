@@ -6,7 +6,7 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>Checks that every failure that a member reports is explained by a fault that the fault tracker has recorded.</summary>
-internal sealed class MemberFailureChecker(SimulatedCluster cluster, FaultTracker faultTracker, FaultInjector faults)
+internal sealed class MemberFailureChecker(SimulatedCluster cluster, FaultTracker faultTracker, FaultInjector faultInjector)
 {
     /// <summary>Subscribes to the cluster's callbacks. A violation is thrown from the callback that reports it.</summary>
     public void Subscribe()
@@ -20,14 +20,15 @@ internal sealed class MemberFailureChecker(SimulatedCluster cluster, FaultTracke
     // A snapshot between undamaged members must never be corrupt.
     private void OnSnapshotRejected(SimulatedNode node, NodeId from, StorageException reason)
     {
-        if (reason is StorageCorruptException && !faults.IsFailureExpected(node, reason) && !faults.IsFailureExpected(cluster.Node(from), reason))
+        if (reason is StorageCorruptException && !faultInjector.IsFailureExpected(node, reason)
+            && !faultInjector.IsFailureExpected(cluster.Node(from), reason))
             throw new SimulationException($"Member {node.Id} cannot install the snapshot from member {from}: {reason.Message}", reason);
     }
 
     // Checks that a store is found corrupt only after injected damage. Otherwise a rebuild from the other members could hide a bug in the store.
     private void OnStateQuarantined(SimulatedNode node, StorageCorruptException damage)
     {
-        if (!faults.IsFailureExpected(node, damage))
+        if (!faultInjector.IsFailureExpected(node, damage))
         {
             throw new SimulationException(
                 $"Member {node.Id} cannot open its state machine's files although no disk fault was injected: {damage.Message}");
@@ -63,17 +64,17 @@ internal sealed class MemberFailureChecker(SimulatedCluster cluster, FaultTracke
     {
         if (reason.Error == RaftKvError.Removed && (faultTracker.WasRemovalRequested(node.Id) || !faultTracker.WasMember(node.Id)))
             return;
-        if (reason.Error == RaftKvError.FormatNotSpoken && !node.ProcessFormats.Covers(cluster.Checks.NewestFormat))
+        if (reason.Error == RaftKvError.FormatNotSpoken && !node.ProcessFormats.Covers(cluster.InvariantChecker.NewestFormat))
             return;
         // A diverged member may stop, if it was corrupted repeatedly or if its state machine threw on the corrupted command.
         bool isCausedByState = node.IsAwaitingRebuild || (node.MachineFailure is { } failure && ReferenceEquals(reason.InnerException, failure));
         if (reason.Error == RaftKvError.Faulted && faultTracker.IsDiverged(node.Id) && isCausedByState)
             return;
         StorageException? storageError = reason.InnerException as StorageException;
-        bool isStorage = reason.Error == RaftKvError.Storage || storageError is not null;
+        bool isStorageFailure = reason.Error == RaftKvError.Storage || storageError is not null;
         // A member with a wiped or rolled-back disk may detect that it lost acknowledged entries. That fault has no StorageException.
-        bool isExpected = faults.IsFailureExpected(node, storageError) || (storageError is null && faultTracker.IsDamaged(node.Id));
-        if (!isStorage || !isExpected)
+        bool isExpected = faultInjector.IsFailureExpected(node, storageError) || (storageError is null && faultTracker.IsDamaged(node.Id));
+        if (!isStorageFailure || !isExpected)
             throw new SimulationException($"Member {node.Id} faulted: {reason.Message}", reason);
     }
 }

@@ -16,7 +16,7 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
     /// <summary>Starts a new node, and asks the leader to add it.</summary>
     public void AddMember(bool asLearner = false)
     {
-        if (!faultTracker.MayAddMember() || Leader() is not { } leader || NewNode(leader) is not { } node)
+        if (!faultTracker.MayAddMember() || FindLeader() is not { } leader || NewNode(leader) is not { } node)
             return;
         EndPoint address = SimulatedCluster.AddressOf(node.Id);
         RequestChange(leader, asLearner ? MembershipChange.AddLearner(node.Id, address) : MembershipChange.Add(node.Id, address), NodeId.None);
@@ -27,21 +27,21 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
     {
         SimulatedNode node = cluster.AddNode();
         node.IsWitness = true;
-        Retry();
+        RequestUntilAdded();
 
-        void Retry()
+        void RequestUntilAdded()
         {
-            if (!faultTracker.IsMembershipChanging && !faultTracker.WasMember(node.Id) && Leader() is { } leader)
+            if (!faultTracker.IsMembershipChanging && !faultTracker.WasMember(node.Id) && FindLeader() is { } leader)
                 RequestChange(leader, MembershipChange.AddWitness(node.Id, SimulatedCluster.AddressOf(node.Id)), NodeId.None);
             if (!faultTracker.WasMember(node.Id))
-                cluster.Events.ScheduleAfter(cluster.Options.TickMicros, Retry);
+                cluster.Events.ScheduleAfter(cluster.Options.TickMicros, RequestUntilAdded);
         }
     }
 
     /// <summary>Asks the leader to activate the newest log format that every member supports.</summary>
     public void ActivateFormat()
     {
-        if (Leader() is { } leader)
+        if (FindLeader() is { } leader)
             _ = leader.Change(MembershipChange.ActivateFormat());
     }
 
@@ -52,21 +52,21 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
         switch (verb)
         {
             case "leave":
-                if (faultTracker.MayRemoveVoter(member, isReplaced: false) && Leader() is { } leaderForRemoval)
+                if (faultTracker.MayRemoveVoter(member, isReplaced: false) && FindLeader() is { } leaderForRemoval)
                     RequestChange(leaderForRemoval, MembershipChange.Remove(member), member);
                 return true;
             case "replace":
-                if (faultTracker.MayRemoveVoter(member, isReplaced: true) && Leader() is { } leaderForReplacement
+                if (faultTracker.MayRemoveVoter(member, isReplaced: true) && FindLeader() is { } leaderForReplacement
                     && NewNode(leaderForReplacement) is { } node)
                     RequestChange(leaderForReplacement, MembershipChange.Replace(member, node.Id, SimulatedCluster.AddressOf(node.Id)), member);
                 return true;
             case "demote":
-                if (faultTracker.MayRemoveVoter(member, isReplaced: false) && Leader() is { } leaderForDemotion)
+                if (faultTracker.MayRemoveVoter(member, isReplaced: false) && FindLeader() is { } leaderForDemotion)
                     RequestChange(leaderForDemotion, MembershipChange.Demote(member), NodeId.None);
                 return true;
             case "promote":
                 if (!faultTracker.IsMembershipChanging && faultTracker.IsLearner(member) && !faultTracker.IsDamaged(member)
-                    && Leader() is { } leaderForPromotion)
+                    && FindLeader() is { } leaderForPromotion)
                     RequestChange(leaderForPromotion, MembershipChange.Promote(member), NodeId.None);
                 return true;
             default:
@@ -74,12 +74,12 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
         }
     }
 
-    private SimulatedNode? Leader() => cluster.Leader is { IsWorking: true, IsPaused: false } leader ? leader : null;
+    private SimulatedNode? FindLeader() => cluster.Leader is { IsWorking: true, IsPaused: false } leader ? leader : null;
 
     // A new node runs the leader's build.
     private SimulatedNode? NewNode(SimulatedNode leader) =>
         cluster.Nodes.Count < cluster.Options.Members + NewNodesMax ? cluster.AddNode(leader.Formats) : null;
 
-    private void RequestChange(SimulatedNode leader, MembershipChange change, NodeId leaving) =>
-        faultTracker.OnChangeRequested(leader.Change(change), leader, leaving);
+    private void RequestChange(SimulatedNode leader, MembershipChange change, NodeId leavingMember) =>
+        faultTracker.OnChangeRequested(leader.Change(change), leader, leavingMember);
 }

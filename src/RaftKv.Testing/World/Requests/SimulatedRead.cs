@@ -5,9 +5,9 @@ namespace RaftKv.Testing.World;
 /// <summary>A read barrier in a simulated run. Read it between steps.</summary>
 public sealed class SimulatedRead : ReadInput
 {
-    private readonly Action _serve;
+    private readonly Action _serveRead;
 
-    internal SimulatedRead(Action serve) => _serve = serve;
+    internal SimulatedRead(Action serve) => _serveRead = serve;
 
     /// <summary>Whether the read has ended. If its member crashed, it never ends.</summary>
     public bool IsOver => Succeeded || Failure is not null;
@@ -22,7 +22,7 @@ public sealed class SimulatedRead : ReadInput
     protected internal override void Succeed()
     {
         Succeeded = true;
-        _serve();
+        _serveRead();
     }
 
     /// <inheritdoc/>

@@ -23,14 +23,14 @@ internal static class BucketErrorMapper
     /// <summary>Translates a failure without a response, such as a broken connection or missing credentials.</summary>
     public static IOException FromClientFailure(string action, Exception failure)
     {
-        string cause = UrlRedactor.Redact(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
-        string message = $"{action}: {cause.TrimEnd('.')}.";
-        List<Exception> chain = [];
+        string causeMessage = UrlRedactor.Redact(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
+        string message = $"{action}: {causeMessage.TrimEnd('.')}.";
+        List<Exception> exceptionChain = [];
         for (Exception? exception = failure; exception is not null; exception = exception.InnerException)
-            chain.Add(exception);
-        bool isNetworkError = chain.Exists(static exception =>
+            exceptionChain.Add(exception);
+        bool isNetworkError = exceptionChain.Exists(static exception =>
             exception is IOException or HttpRequestException or SocketException or TimeoutException or OperationCanceledException);
-        return isNetworkError && !chain.Exists(static exception => exception is AuthenticationException)
+        return isNetworkError && !exceptionChain.Exists(static exception => exception is AuthenticationException)
             ? new IOException(message)
             : new TargetRefusedException(message);
     }

@@ -15,19 +15,19 @@ internal sealed class BucketRequest : IDisposable
 
     private readonly Lock _lock = new();
     private readonly BackupTransferContext? _transferContext = BackupTransferContext.Current;
-    private readonly CancellationTokenSource _deadline;
+    private readonly CancellationTokenSource _timeoutSource;
     private readonly CancellationTokenSource _linkedSource;
     private bool _isDisposed;
 
     public BucketRequest(TimeProvider time, CancellationToken cancellationToken)
     {
-        _deadline = new CancellationTokenSource(IdleTimeMax, time);
-        _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
+        _timeoutSource = new CancellationTokenSource(IdleTimeMax, time);
+        _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _timeoutSource.Token);
     }
 
     public CancellationToken Token => _linkedSource.Token;
 
-    public bool HasTimedOut => _deadline.IsCancellationRequested;
+    public bool HasTimedOut => _timeoutSource.IsCancellationRequested;
 
     /// <summary>Returns a request body that counts as progress while the SDK reads it.</summary>
     public Stream CreateBodyStream(ArraySegment<byte> bytes) => new ProgressReportingStream(bytes, this);
@@ -37,8 +37,10 @@ internal sealed class BucketRequest : IDisposable
     {
         if (!ContentRangeHeaderValue.TryParse(contentRange, out ContentRangeHeaderValue? range) || range.From != offset || range.Length is null)
             throw new InvalidOperationException("The service did not return the requested range.");
-        for (Memory<byte> rest = buffer[..(int)Math.Min(buffer.Length, range.Length.Value - offset)]; !rest.IsEmpty; ReportProgress())
-            rest = rest[await body.ReadAtLeastAsync(rest, 1, throwOnEndOfStream: true, Token).ConfigureAwait(false)..];
+        for (Memory<byte> remainingBuffer =
+            buffer[..(int)Math.Min(buffer.Length, range.Length.Value - offset)]; !remainingBuffer.IsEmpty; ReportProgress())
+            remainingBuffer =
+                remainingBuffer[await body.ReadAtLeastAsync(remainingBuffer, 1, throwOnEndOfStream: true, Token).ConfigureAwait(false)..];
         return range.Length.Value;
     }
 
@@ -53,7 +55,7 @@ internal sealed class BucketRequest : IDisposable
             if (_isDisposed)
                 return;
 #pragma warning disable RS0030 // The source has a TimeProvider.
-            _deadline.CancelAfter(IdleTimeMax + transitTime);
+            _timeoutSource.CancelAfter(IdleTimeMax + transitTime);
 #pragma warning restore RS0030
         }
         _transferContext?.ReportProgress(transitTime);
@@ -64,7 +66,7 @@ internal sealed class BucketRequest : IDisposable
         lock (_lock)
             _isDisposed = true;
         _linkedSource.Dispose();
-        _deadline.Dispose();
+        _timeoutSource.Dispose();
     }
 
     private sealed class ProgressReportingStream(ArraySegment<byte> bytes, BucketRequest request)
@@ -73,9 +75,9 @@ internal sealed class BucketRequest : IDisposable
         // In a derived class, MemoryStream routes all other reads and copies to this overload.
         public override int Read(byte[] buffer, int offset, int count)
         {
-            int read = base.Read(buffer, offset, count);
+            int bytesRead = base.Read(buffer, offset, count);
             request.ReportProgress(unconfirmedBytes: Position);
-            return read;
+            return bytesRead;
         }
     }
 }

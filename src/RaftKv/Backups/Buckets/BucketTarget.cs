@@ -20,7 +20,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
 
     private const int ReadAttemptsMax = 3;
 
-    internal TimeProvider Time { get; set; } = TimeProvider.System;
+    internal TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
     /// <summary>The prefix of all object keys. It is empty or ends in a slash.</summary>
     protected string Prefix { get; } = prefix.Trim('/') is { Length: > 0 } folder ? folder + "/" : "";
@@ -81,7 +81,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     /// <exception cref="IOException">The request failed for another reason.</exception>
     protected async Task<T> RequestAsync<T>(string verb, Func<BucketRequest, Task<T>> send, CancellationToken cancellationToken)
     {
-        using BucketRequest request = new(Time, cancellationToken);
+        using BucketRequest request = new(TimeProvider, cancellationToken);
         try
         {
             T response = await send(request).ConfigureAwait(false);
@@ -103,25 +103,26 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     private static ArraySegment<byte> AsSegment(MemoryStream part) => new(part.GetBuffer(), 0, (int)part.Length);
 
     // Returns whether the part is full. Most files are small, so the buffer grows as needed.
-    private static bool FillPart(MemoryStream part, Stream content, int bytes)
+    private static bool FillPart(MemoryStream part, Stream content, int partBytes)
     {
         part.Position = 0;
-        for (int read = 1; read > 0 && part.Position < bytes; part.Position += read)
+        for (int bytesRead = 1; bytesRead > 0 && part.Position < partBytes; part.Position += bytesRead)
         {
-            int count = (int)Math.Min(CopyBufferBytes, bytes - part.Position);
+            int count = (int)Math.Min(CopyBufferBytes, partBytes - part.Position);
             part.SetLength(Math.Max(part.Length, part.Position + count));
-            read = content.Read(part.GetBuffer(), (int)part.Position, count);
+            bytesRead = content.Read(part.GetBuffer(), (int)part.Position, count);
         }
         part.SetLength(part.Position);
-        return part.Length == bytes;
+        return part.Length == partBytes;
     }
 
     private static IEnumerable<ArraySegment<byte>> ReadParts(MemoryStream part, Stream content, long partBytes)
     {
-        for (int sent = 1; part.Length > 0; sent++)
+        for (int sentPartCount = 1; part.Length > 0; sentPartCount++)
         {
             yield return AsSegment(part);
-            _ = FillPart(part, content, (int)Math.Min(PartBytesMax, partBytes * (1 + (Math.Max(0, sent - EqualSizePartsMax) / PartsPerSizeStep))));
+            _ = FillPart(
+                part, content, (int)Math.Min(PartBytesMax, partBytes * (1 + (Math.Max(0, sentPartCount - EqualSizePartsMax) / PartsPerSizeStep))));
         }
     }
 

@@ -11,17 +11,17 @@ internal sealed class RangeRequestStream : Stream
     private const int RangeBytes = 1 << 20;
     private const int RangesInFlightMax = 8;
 
-    private readonly Func<long, Memory<byte>, CancellationToken, Task<long>> _fetch;
+    private readonly Func<long, Memory<byte>, CancellationToken, Task<long>> _fetchRange;
     private readonly CancellationTokenSource _disposeCancellation;
     private readonly Queue<(long Start, byte[] Buffer, Task<long> Length)> _pendingRanges = new();
     private byte[] _buffer;
     private (long Start, long End) _bufferedRange;
-    private int _rangesInFlight;
+    private int _prefetchDepth;
 
     private RangeRequestStream(
-        Func<long, Memory<byte>, CancellationToken, Task<long>> fetch, byte[] firstRange, long length, CancellationToken cancellationToken)
+        Func<long, Memory<byte>, CancellationToken, Task<long>> fetchRange, byte[] firstRange, long length, CancellationToken cancellationToken)
     {
-        (_fetch, _buffer, _bufferedRange, Length) = (fetch, firstRange, (0, Math.Min(firstRange.Length, length)), length);
+        (_fetchRange, _buffer, _bufferedRange, Length) = (fetchRange, firstRange, (0, Math.Min(firstRange.Length, length)), length);
         _disposeCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
     }
 
@@ -35,12 +35,14 @@ internal sealed class RangeRequestStream : Stream
 
     public override long Position { get; set; }
 
-    /// <param name="fetch">Fills a buffer from an offset, or up to the object's end, and returns the object's length.</param>
+    /// <param name="fetchRange">Fills a buffer from an offset, or up to the object's end, and returns the object's length.</param>
     /// <param name="cancellationToken">Cancels this call and all later reads.</param>
-    public static async Task<Stream> OpenAsync(Func<long, Memory<byte>, CancellationToken, Task<long>> fetch, CancellationToken cancellationToken)
+    public static async Task<Stream> OpenAsync(
+        Func<long, Memory<byte>, CancellationToken, Task<long>> fetchRange, CancellationToken cancellationToken)
     {
         byte[] firstRange = new byte[FirstRangeBytes];
-        return new RangeRequestStream(fetch, firstRange, await fetch(0, firstRange, cancellationToken).ConfigureAwait(false), cancellationToken);
+        return new RangeRequestStream(
+            fetchRange, firstRange, await fetchRange(0, firstRange, cancellationToken).ConfigureAwait(false), cancellationToken);
     }
 
     public override int Read(Span<byte> buffer)
@@ -48,7 +50,7 @@ internal sealed class RangeRequestStream : Stream
         if (Position >= Length)
             return 0;
         if (Position < _bufferedRange.Start || Position >= _bufferedRange.End)
-            Fetch();
+            FetchNextRange();
         int count = (int)Math.Min(buffer.Length, _bufferedRange.End - Position);
         _buffer.AsSpan((int)(Position - _bufferedRange.Start), count).CopyTo(buffer);
         Position += count;
@@ -81,23 +83,23 @@ internal sealed class RangeRequestStream : Stream
     }
 
     // Backups and restores read on threads of their own, which may block.
-    private void Fetch()
+    private void FetchNextRange()
     {
         if (Position != _bufferedRange.End)
             DiscardPrefetched();
-        _rangesInFlight = Math.Min(RangesInFlightMax, _rangesInFlight + 1);
-        (byte[] spare, _buffer, _bufferedRange) = (_buffer, [], (-1, -1));
-        for (long next = Position + ((long)_pendingRanges.Count * RangeBytes); _pendingRanges.Count < _rangesInFlight
-            && next < Length; next += RangeBytes)
+        _prefetchDepth = Math.Min(RangesInFlightMax, _prefetchDepth + 1);
+        (byte[] spareBuffer, _buffer, _bufferedRange) = (_buffer, [], (-1, -1));
+        for (long nextOffset = Position + ((long)_pendingRanges.Count * RangeBytes); _pendingRanges.Count < _prefetchDepth
+            && nextOffset < Length; nextOffset += RangeBytes)
         {
-            int count = (int)Math.Min(RangeBytes, Length - next);
-            (byte[] buffer, spare) = (spare.Length >= count ? spare : new byte[count], []);
-            _pendingRanges.Enqueue((next, buffer, _fetch(next, buffer.AsMemory(0, count), _disposeCancellation.Token)));
+            int count = (int)Math.Min(RangeBytes, Length - nextOffset);
+            (byte[] buffer, spareBuffer) = (spareBuffer.Length >= count ? spareBuffer : new byte[count], []);
+            _pendingRanges.Enqueue((nextOffset, buffer, _fetchRange(nextOffset, buffer.AsMemory(0, count), _disposeCancellation.Token)));
         }
-        (long start, byte[] filled, Task<long> length) = _pendingRanges.Dequeue();
-        if (length.GetAwaiter().GetResult() != Length)
+        (long start, byte[] filledBuffer, Task<long> lengthTask) = _pendingRanges.Dequeue();
+        if (lengthTask.GetAwaiter().GetResult() != Length)
             throw new IOException("The file was replaced while it was being read.");
-        (_buffer, _bufferedRange) = (filled, (start, Math.Min(Length, start + RangeBytes)));
+        (_buffer, _bufferedRange) = (filledBuffer, (start, Math.Min(Length, start + RangeBytes)));
     }
 
     // No caller needs these ranges, so their failures are observed and ignored.
@@ -105,6 +107,6 @@ internal sealed class RangeRequestStream : Stream
     {
         while (_pendingRanges.TryDequeue(out (long, byte[], Task<long> Length) range))
             _ = range.Length.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
-        _rangesInFlight = 0;
+        _prefetchDepth = 0;
     }
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Backups;
 /// Reads one file of a target for a restore. After a failure it opens the file again, and continues where it stopped. Another thread may read the
 /// beginning ahead of time.
 /// </summary>
-internal sealed class BackupDownload(IBackupTarget target, string name, BackupReadRetryPolicy retry, CancellationToken cancellationToken)
+internal sealed class BackupDownload(IBackupTarget target, string name, BackupReadRetryPolicy retryPolicy, CancellationToken cancellationToken)
     : IDisposable
 {
     /// <summary>The most that <see cref="ReadAhead"/> keeps in memory.</summary>
@@ -16,14 +16,14 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
     private const int PieceBytes = 256 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly Queue<ReadOnlyMemory<byte>> _prefetched = new();
+    private readonly Queue<ReadOnlyMemory<byte>> _prefetchedPieces = new();
     private ExceptionDispatchInfo? _failure;
     private BackupReadAttempt? _attempt;
     private Stream? _file;
     private byte[] _buffer = [];
     private long _offset;
     private bool _hasReaderStarted;
-    private bool _hasEnded;
+    private bool _isAtEndOfFile;
 
     /// <summary>
     /// Reads the beginning of the file, unless <see cref="ReadPieces"/> has begun. A failure is kept, and thrown by <see cref="ReadPieces"/>.
@@ -34,8 +34,8 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
         {
             try
             {
-                while (!_hasReaderStarted && !_hasEnded && _offset < ReadAheadBytesMax)
-                    _prefetched.Enqueue(Fill(new byte[Math.Min(ReadAheadBytesMax - _offset, Math.Max(SmallPieceBytes, _offset))]));
+                while (!_hasReaderStarted && !_isAtEndOfFile && _offset < ReadAheadBytesMax)
+                    _prefetchedPieces.Enqueue(FillBuffer(new byte[Math.Min(ReadAheadBytesMax - _offset, Math.Max(SmallPieceBytes, _offset))]));
             }
             catch (Exception e)
             {
@@ -49,11 +49,11 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
     {
         lock (_lock)
             _hasReaderStarted = true;
-        while (_prefetched.TryDequeue(out ReadOnlyMemory<byte> piece))
+        while (_prefetchedPieces.TryDequeue(out ReadOnlyMemory<byte> piece))
             yield return piece;
         _failure?.Throw();
-        for (bool isFirst = true; !_hasEnded; isFirst = false)
-            yield return Fill(isFirst ? new byte[PieceBytes] : _buffer);
+        for (bool isFirst = true; !_isAtEndOfFile; isFirst = false)
+            yield return FillBuffer(isFirst ? new byte[PieceBytes] : _buffer);
     }
 
     /// <summary>Closes the file. Do not call it while another thread is reading ahead.</summary>
@@ -64,23 +64,23 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
         attempt?.Dispose();
     }
 
-    private ReadOnlyMemory<byte> Fill(byte[] buffer)
+    private ReadOnlyMemory<byte> FillBuffer(byte[] buffer)
     {
         _buffer = buffer;
-        int filled = 0;
-        while (filled < _buffer.Length && !_hasEnded)
+        int filledBytes = 0;
+        while (filledBytes < _buffer.Length && !_isAtEndOfFile)
         {
-            int read = retry.Run(() => Read(_buffer, filled), () => $"Cannot read {name} at offset {_offset}", cancellationToken);
-            (filled, _offset, _hasEnded) = (filled + read, _offset + read, read == 0);
+            int bytesRead = retryPolicy.Run(() => Read(_buffer, filledBytes), () => $"Cannot read {name} at offset {_offset}", cancellationToken);
+            (filledBytes, _offset, _isAtEndOfFile) = (filledBytes + bytesRead, _offset + bytesRead, bytesRead == 0);
         }
-        return _buffer.AsMemory(0, filled);
+        return _buffer.AsMemory(0, filledBytes);
     }
 
     private int Read(byte[] buffer, int start)
     {
         try
         {
-            _attempt ??= retry.BeginAttempt(cancellationToken);
+            _attempt ??= retryPolicy.BeginAttempt(cancellationToken);
             if (_file is null)
             {
                 _file = _attempt.Open(target, name);
@@ -105,8 +105,8 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
             _attempt!.Call(() => file.Seek(count, SeekOrigin.Begin));
             return;
         }
-        byte[] skipped = new byte[Math.Min(PieceBytes, count)];
-        for (int read = 1; count > 0 && read > 0; count -= read)
-            read = _attempt!.Call(() => file.Read(skipped, 0, (int)Math.Min(skipped.Length, count)));
+        byte[] discardBuffer = new byte[Math.Min(PieceBytes, count)];
+        for (int bytesRead = 1; count > 0 && bytesRead > 0; count -= bytesRead)
+            bytesRead = _attempt!.Call(() => file.Read(discardBuffer, 0, (int)Math.Min(discardBuffer.Length, count)));
     }
 }

@@ -18,10 +18,10 @@ internal static class BackupFileCodec
     /// <exception cref="RaftKvException">The file needs another key.</exception>
     public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file, BackupKeyRing keys, Action<long>? onKeyId = null)
     {
-        using DecryptingStream frames = new(file, name, keys);
-        onKeyId?.Invoke(frames.KeyId);
-        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.Read(name, frames))
+        using DecryptingStream decryptedStream = new(file, name, keys);
+        onKeyId?.Invoke(decryptedStream.KeyId);
+        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.Read(name, decryptedStream))
             yield return piece;
-        frames.RequireEnd();
+        decryptedStream.RequireEnd();
     }
 }

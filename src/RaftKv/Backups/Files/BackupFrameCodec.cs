@@ -28,13 +28,13 @@ internal static class BackupFrameCodec
             for (int position = 0; position < piece.Length; position += PayloadBytesMax)
             {
                 ReadOnlyMemory<byte> payload = piece.Slice(position, Math.Min(PayloadBytesMax, piece.Length - position));
-                yield return Header(payload.Span);
+                yield return CreateFrameHeader(payload.Span);
                 yield return payload;
             }
         }
-        yield return Header([]);
+        yield return CreateFrameHeader([]);
 
-        byte[] Header(ReadOnlySpan<byte> payload)
+        byte[] CreateFrameHeader(ReadOnlySpan<byte> payload)
         {
             BinaryPrimitives.WriteInt32LittleEndian(header, payload.Length);
             checksum = ChainChecksum(checksum, header, payload);
@@ -50,7 +50,7 @@ internal static class BackupFrameCodec
         byte[] header = new byte[HeaderBytes];
         byte[] payload = [];
         long offset = 0;
-        Fill(header);
+        ReadExactly(header);
         if (!header.AsSpan().SequenceEqual(FileHeader))
         {
             throw new InvalidDataException(header.AsSpan().StartsWith(FileHeader[..VersionOffset])
@@ -60,13 +60,13 @@ internal static class BackupFrameCodec
         for (uint checksum = ChecksumSeed(name); ;)
         {
             long frameOffset = offset;
-            Fill(header);
+            ReadExactly(header);
             int length = BinaryPrimitives.ReadInt32LittleEndian(header);
             if (length is < 0 or > PayloadBytesMax)
                 throw new InvalidDataException($"it is damaged at byte {frameOffset}");
             if (payload.Length < length)
                 payload = new byte[length];
-            Fill(payload.AsSpan(0, length));
+            ReadExactly(payload.AsSpan(0, length));
             checksum = ChainChecksum(checksum, header, payload.AsSpan(0, length));
             if (checksum != BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4)))
                 throw new InvalidDataException($"it is damaged in the frame at byte {frameOffset}");
@@ -75,11 +75,11 @@ internal static class BackupFrameCodec
             yield return payload.AsMemory(0, length);
         }
 
-        void Fill(Span<byte> bytes)
+        void ReadExactly(Span<byte> bytes)
         {
-            int read = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            offset += read;
-            if (read < bytes.Length)
+            int bytesRead = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+            offset += bytesRead;
+            if (bytesRead < bytes.Length)
                 throw new InvalidDataException($"it is cut off after {offset} bytes");
         }
     }
@@ -91,14 +91,14 @@ internal static class BackupFrameCodec
     {
         if (file.Length < FileHeader.Length + HeaderBytes)
             return false;
-        Span<byte> last = stackalloc byte[HeaderBytes];
+        Span<byte> lastFrameHeader = stackalloc byte[HeaderBytes];
         file.Seek(-HeaderBytes, SeekOrigin.End);
-        file.ReadExactly(last);
-        return BinaryPrimitives.ReadInt32LittleEndian(last) == 0 && last.ContainsAnyExcept((byte)0);
+        file.ReadExactly(lastFrameHeader);
+        return BinaryPrimitives.ReadInt32LittleEndian(lastFrameHeader) == 0 && lastFrameHeader.ContainsAnyExcept((byte)0);
     }
 
     private static uint ChecksumSeed(string name) => Crc32C.Compute(Encoding.ASCII.GetBytes(name));
 
-    private static uint ChainChecksum(uint previous, ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload) =>
-        Crc32C.Compute(Crc32C.Compute(previous, header[..4]), payload);
+    private static uint ChainChecksum(uint previousChecksum, ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload) =>
+        Crc32C.Compute(Crc32C.Compute(previousChecksum, header[..4]), payload);
 }

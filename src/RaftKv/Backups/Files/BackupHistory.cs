@@ -13,12 +13,12 @@ internal sealed class BackupHistory
     public BackupHistory(ulong id, IEnumerable<BackupFileName> files)
     {
         Id = id;
-        foreach (BackupFileName file in files.Where(file => file.History == id))
+        foreach (BackupFileName file in files.Where(file => file.HistoryId == id))
             (file.IsFull ? _fullBackupsById : _changeFilesById)[file.Id] = file;
         ComputeTreePositions();
         ChangeFiles = [.. _changeFilesById.Values.OrderBy(SortKey)];
         FullBackups = [.. _fullBackupsById.Values.OrderBy(
-            full => _changeFilesById.TryGetValue(full.Id, out BackupFileName? changeFile) ? SortKey(changeFile) : SortKey(full))];
+            fullBackup => _changeFilesById.TryGetValue(fullBackup.Id, out BackupFileName? changeFile) ? SortKey(changeFile) : SortKey(fullBackup))];
     }
 
     public ulong Id { get; }
@@ -30,7 +30,7 @@ internal sealed class BackupHistory
     public IReadOnlyList<BackupFileName> FullBackups { get; }
 
     /// <summary>The newest change file.</summary>
-    public BackupFileName Head => ChangeFiles[^1];
+    public BackupFileName NewestChangeFile => ChangeFiles[^1];
 
     /// <summary>Whether the history has its first change file but no full backup, as when the first one was interrupted.</summary>
     public bool IsUnfinished => FullBackups.Count == 0 && ChangeFiles is [{ ParentId: 0 }, ..];
@@ -44,25 +44,26 @@ internal sealed class BackupHistory
     public BackupHistory Without(IEnumerable<BackupFileName> files) => new(Id, FullBackups.Concat(ChangeFiles).Except(files));
 
     /// <summary>Returns a change file and its ancestors, newest first. Stops at the first missing file.</summary>
-    public IEnumerable<BackupFileName> Ancestry(BackupFileName last)
+    public IEnumerable<BackupFileName> Ancestry(BackupFileName lastChangeFile)
     {
-        for (BackupFileName? file = last; file is not null; file = ParentOf(file))
+        for (BackupFileName? file = lastChangeFile; file is not null; file = ParentOf(file))
             yield return file;
     }
 
     /// <summary>Returns the change files that are not on a side branch, oldest first.</summary>
     public BackupFileName[] MainChain()
     {
-        HashSet<BackupFileName> main = [.. ChangeFiles.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(Ancestry)];
-        return [.. ChangeFiles.Where(main.Contains)];
+        HashSet<BackupFileName> mainChainFiles = [.. ChangeFiles.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(Ancestry)];
+        return [.. ChangeFiles.Where(mainChainFiles.Contains)];
     }
 
     /// <summary>Returns the full backups from which a change file can be restored, newest first.</summary>
-    public IEnumerable<BackupFileName> FullBackupsBefore(BackupFileName last) => Ancestry(last).Select(FullBackupOf).OfType<BackupFileName>();
+    public IEnumerable<BackupFileName> FullBackupsBefore(BackupFileName lastChangeFile) =>
+        Ancestry(lastChangeFile).Select(FullBackupOf).OfType<BackupFileName>();
 
-    /// <summary>Returns the change files from a full backup up to <paramref name="last"/>, oldest first.</summary>
-    public IReadOnlyList<BackupFileName> ChangeFilesBetween(BackupFileName full, BackupFileName last) =>
-        [.. Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(_changeFilesById[full.Id]).Reverse()];
+    /// <summary>Returns the change files from a full backup up to <paramref name="lastChangeFile"/>, oldest first.</summary>
+    public IReadOnlyList<BackupFileName> ChangeFilesBetween(BackupFileName fullBackup, BackupFileName lastChangeFile) =>
+        [.. Ancestry(lastChangeFile).TakeWhile(file => file.Id != fullBackup.Id).Append(_changeFilesById[fullBackup.Id]).Reverse()];
 
     /// <summary>Returns each restorable change file, oldest first, with the oldest full backup that it can be restored from.</summary>
     public IEnumerable<(BackupFileName Changes, BackupFileName Full)> RestorableFiles()
@@ -70,8 +71,8 @@ internal sealed class BackupHistory
         Dictionary<long, BackupFileName> baseBackups = [];
         foreach (BackupFileName file in ChangeFiles)
         {
-            if (((ParentOf(file) is { } parent ? baseBackups.GetValueOrDefault(parent.Id) : null) ?? FullBackupOf(file)) is { } full)
-                yield return (file, baseBackups[file.Id] = full);
+            if (((ParentOf(file) is { } parent ? baseBackups.GetValueOrDefault(parent.Id) : null) ?? FullBackupOf(file)) is { } fullBackup)
+                yield return (file, baseBackups[file.Id] = fullBackup);
         }
     }
 
@@ -83,12 +84,12 @@ internal sealed class BackupHistory
     private void ComputeTreePositions()
     {
         ILookup<BackupFileName?, BackupFileName> children = _changeFilesById.Values.ToLookup(ParentOf);
-        Stack<(BackupFileName File, BackupFileName Root, int Depth)> pending = new(children[null].Select(static root => (root, root, 0)));
-        while (pending.TryPop(out (BackupFileName File, BackupFileName Root, int Depth) next))
+        Stack<(BackupFileName File, BackupFileName Root, int Depth)> nodesToVisit = new(children[null].Select(static root => (root, root, 0)));
+        while (nodesToVisit.TryPop(out (BackupFileName File, BackupFileName Root, int Depth) treeNode))
         {
-            _treePositions[next.File.Id] = (next.Root, next.Depth);
-            foreach (BackupFileName child in children[next.File])
-                pending.Push((child, next.Root, next.Depth + 1));
+            _treePositions[treeNode.File.Id] = (treeNode.Root, treeNode.Depth);
+            foreach (BackupFileName child in children[treeNode.File])
+                nodesToVisit.Push((child, treeNode.Root, treeNode.Depth + 1));
         }
         // Files that no root reaches are part of a cycle, which only forged names can form. Ignore them.
         foreach (long id in _changeFilesById.Keys.Except(_treePositions.Keys).ToArray())
@@ -98,7 +99,7 @@ internal sealed class BackupHistory
     private (long, long, DateTimeOffset, int, DateTimeOffset, long) SortKey(BackupFileName file)
     {
         (BackupFileName root, int depth) = file.IsFull ? (file, 0) : _treePositions[file.Id];
-        return (file.Revision, root.FromRevision, root.Time, depth, file.Time, file.Id);
+        return (file.Revision, root.FromRevision, root.CapturedAt, depth, file.CapturedAt, file.Id);
     }
 
     private BackupFileName? FullBackupOf(BackupFileName changeFile) => _fullBackupsById.GetValueOrDefault(changeFile.Id);

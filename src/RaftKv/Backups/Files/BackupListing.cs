@@ -3,16 +3,16 @@ namespace RaftKv.Backups;
 /// <summary>The backup histories in a target, and which history replaces which. Replacement is determined without clocks.</summary>
 internal sealed class BackupListing
 {
-    private readonly HistoryReplacementMarker[] _replacements;
+    private readonly HistoryReplacementMarker[] _replacementMarkers;
 
     public BackupListing(IReadOnlyList<string> names)
     {
-        _replacements = [.. names.Select(HistoryReplacementMarker.Parse).OfType<HistoryReplacementMarker>()];
+        _replacementMarkers = [.. names.Select(HistoryReplacementMarker.Parse).OfType<HistoryReplacementMarker>()];
         Histories =
         [
-            .. names.Select(BackupFileName.Parse).OfType<BackupFileName>().GroupBy(static file => file.History)
+            .. names.Select(BackupFileName.Parse).OfType<BackupFileName>().GroupBy(static file => file.HistoryId)
                 .Select(static files => new BackupHistory(files.Key, files)).Where(static history => history.ChangeFiles.Count > 0)
-                .OrderBy(history => WithPredecessors(history.Id).Count).ThenBy(static history => history.Head.Time)
+                .OrderBy(history => WithPredecessors(history.Id).Count).ThenBy(static history => history.NewestChangeFile.CapturedAt)
                 .ThenBy(static history => history.Id),
         ];
     }
@@ -24,8 +24,9 @@ internal sealed class BackupListing
 
     /// <summary>Whether another history has replaced the given one, and the given one has had no new file since.</summary>
     public bool IsReplaced(BackupHistory history) => history.ChangeFiles.Count > 0
-        && Array.Exists(_replacements, marker => (marker.Predecessor, marker.PredecessorHeadId) == (history.Id, history.Head.Id)
-            && GetHistory(marker.History).ChangeFiles.Count > 0);
+        && Array.Exists(
+            _replacementMarkers, marker => (marker.PredecessorHistoryId, marker.PredecessorHeadId) == (history.Id, history.NewestChangeFile.Id)
+            && GetHistory(marker.HistoryId).ChangeFiles.Count > 0);
 
     /// <summary>Returns a history and the histories that it replaces, newest first.</summary>
     public IEnumerable<BackupHistory> Lineage(BackupHistory history) =>
@@ -37,7 +38,8 @@ internal sealed class BackupListing
 
     /// <summary>Returns the last revision that has the same meaning in a history and in all its successors.</summary>
     public long LastSharedRevision(BackupHistory history) =>
-        _replacements.Where(marker => marker.Predecessor == history.Id).Min(static marker => (long?)marker.SharedRevision) ?? long.MaxValue;
+        _replacementMarkers.Where(marker => marker.PredecessorHistoryId == history.Id).Min(static marker => (long?)marker.SharedRevision)
+            ?? long.MaxValue;
 
     /// <summary>
     /// Returns the highest revision in any history with a common ancestor. Related IDs share a half: a restore keeps the upper 32 bits, and a copied
@@ -46,32 +48,35 @@ internal sealed class BackupListing
     public long NewestRevision(BackupHistory history) =>
         TransitiveClosure(
             history.Id, id => Histories.Select(static other => other.Id).Where(other => other >> 32 == id >> 32 || (uint)other == (uint)id))
-            .Max(id => GetHistory(id).Head.Revision);
+            .Max(id => GetHistory(id).NewestChangeFile.Revision);
 
     /// <summary>Returns the replacement markers that a new history must still write in order to replace its origin.</summary>
-    public IEnumerable<HistoryReplacementMarker> MissingMarkers(ulong successor, ulong origin, long sharedRevision)
+    public IEnumerable<HistoryReplacementMarker> MissingMarkers(ulong successorHistoryId, ulong originHistoryId, long sharedRevision)
     {
-        HashSet<ulong> related = TransitiveClosure(origin, id => _replacements.Where(marker => marker.History == id || marker.Predecessor == id)
-            .SelectMany(static marker => (ulong[])[marker.History, marker.Predecessor]).Where(other => other != successor));
-        BackupHistory[] lineage = [.. Histories.Where(history => related.Contains(history.Id))];
+        HashSet<ulong> relatedHistoryIds = TransitiveClosure(
+            originHistoryId, id => _replacementMarkers.Where(marker => marker.HistoryId == id || marker.PredecessorHistoryId == id)
+            .SelectMany(static marker => (ulong[])[marker.HistoryId, marker.PredecessorHistoryId]).Where(other => other != successorHistoryId));
+        BackupHistory[] lineage = [.. Histories.Where(history => relatedHistoryIds.Contains(history.Id))];
         // A restore from an earlier history also replaces the later related histories, unless more than one history may still be in use.
         bool isSingleLineage = lineage.Count(history => !IsReplaced(history)) <= 1;
-        return lineage.Where(history => (isSingleLineage || history.Id == origin) && !WithPredecessors(successor).Contains(history.Id))
-            .Select(history => new HistoryReplacementMarker(successor, history.Id, history.Head.Id, sharedRevision));
+        return lineage.Where(
+            history => (isSingleLineage || history.Id == originHistoryId) && !WithPredecessors(successorHistoryId).Contains(history.Id))
+            .Select(history => new HistoryReplacementMarker(successorHistoryId, history.Id, history.NewestChangeFile.Id, sharedRevision));
     }
 
-    private static HashSet<ulong> TransitiveClosure(ulong start, Func<ulong, IEnumerable<ulong>> getNeighbors)
+    private static HashSet<ulong> TransitiveClosure(ulong startId, Func<ulong, IEnumerable<ulong>> getNeighbors)
     {
-        HashSet<ulong> reached = [start];
-        for (Queue<ulong> pending = new(reached); pending.TryDequeue(out ulong id);)
+        HashSet<ulong> reachedIds = [startId];
+        for (Queue<ulong> idsToVisit = new(reachedIds); idsToVisit.TryDequeue(out ulong id);)
         {
-            foreach (ulong other in getNeighbors(id).Where(reached.Add))
-                pending.Enqueue(other);
+            foreach (ulong neighborId in getNeighbors(id).Where(reachedIds.Add))
+                idsToVisit.Enqueue(neighborId);
         }
-        return reached;
+        return reachedIds;
     }
 
     // Returns the history and all its direct and indirect predecessors.
-    private HashSet<ulong> WithPredecessors(ulong history) =>
-        TransitiveClosure(history, id => _replacements.Where(marker => marker.History == id).Select(static marker => marker.Predecessor));
+    private HashSet<ulong> WithPredecessors(ulong historyId) =>
+        TransitiveClosure(
+            historyId, id => _replacementMarkers.Where(marker => marker.HistoryId == id).Select(static marker => marker.PredecessorHistoryId));
 }

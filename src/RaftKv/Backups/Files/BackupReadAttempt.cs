@@ -12,9 +12,9 @@ internal sealed class BackupReadAttempt : IDisposable
     private readonly Lock _lock = new();
     private readonly bool _hasTimeout;
     private readonly CancellationToken _cancellation;
-    private readonly CancellationTokenSource _deadline;
+    private readonly CancellationTokenSource _timeoutSource;
     private readonly CancellationTokenSource _linkedSource;
-    private Task _call = Task.CompletedTask;
+    private Task _callTask = Task.CompletedTask;
     private Stream? _file;
     private bool _isWaiting;
 
@@ -23,8 +23,8 @@ internal sealed class BackupReadAttempt : IDisposable
     public BackupReadAttempt(TimeProvider? clock, CancellationToken cancellationToken)
     {
         (_hasTimeout, _cancellation) = (clock is not null, cancellationToken);
-        _deadline = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock ?? TimeProvider.System);
-        _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
+        _timeoutSource = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock ?? TimeProvider.System);
+        _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _timeoutSource.Token);
     }
 
     public IReadOnlyList<string> List(IBackupTarget target) => Call(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
@@ -43,14 +43,14 @@ internal sealed class BackupReadAttempt : IDisposable
         try
         {
             // The call gets its own thread, because a target may block and ignore the token.
-            _call = ThreadScheduler.Instance.RunAsync(() =>
+            _callTask = ThreadScheduler.Instance.RunAsync(() =>
             {
                 BackupTransferContext.Current = new BackupTransferContext(ExtendDeadline, ExpectedBytes: 0);
                 result = call();
                 return Task.CompletedTask;
             });
-            ThreadScheduler.Instance.BlockUntilCompleted(_call, _linkedSource.Token);
-            _call.GetAwaiter().GetResult();
+            ThreadScheduler.Instance.BlockUntilCompleted(_callTask, _linkedSource.Token);
+            _callTask.GetAwaiter().GetResult();
             return result;
         }
         catch (Exception) when (_linkedSource.IsCancellationRequested)
@@ -67,19 +67,19 @@ internal sealed class BackupReadAttempt : IDisposable
     /// <summary>Closes the file. If an abandoned call is still using or opening the file, it is closed when that call ends.</summary>
     public void Dispose()
     {
-        if (_call.IsCompleted)
+        if (_callTask.IsCompleted)
             Close();
         else
-            _ = _call.ContinueWith(_ => Close(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+            _ = _callTask.ContinueWith(_ => Close(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
     }
 
     private void Close()
     {
         // The failure of an abandoned call was already reported as a timeout or a cancellation.
-        _ = _call.Exception;
+        _ = _callTask.Exception;
         _file?.Dispose();
         _linkedSource.Dispose();
-        _deadline.Dispose();
+        _timeoutSource.Dispose();
     }
 
     // The timeout runs only during a call, because a prefetched file may be idle for a long time before the restore reads it.
@@ -89,7 +89,7 @@ internal sealed class BackupReadAttempt : IDisposable
         {
             _isWaiting = isWaiting;
 #pragma warning disable RS0030 // The source has a TimeProvider.
-            _deadline.CancelAfter(isWaiting ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
+            _timeoutSource.CancelAfter(isWaiting ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
 #pragma warning restore RS0030
         }
     }
@@ -100,7 +100,7 @@ internal sealed class BackupReadAttempt : IDisposable
         {
             if (_isWaiting)
 #pragma warning disable RS0030 // The source has a TimeProvider.
-                _deadline.CancelAfter(BucketRequest.IdleTimeMax + transitTime);
+                _timeoutSource.CancelAfter(BucketRequest.IdleTimeMax + transitTime);
 #pragma warning restore RS0030
         }
     }

@@ -3,7 +3,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Backups;
 
 /// <summary>Repeats a restore's request to its target, with exponential backoff. The calling thread blocks meanwhile.</summary>
-internal sealed class BackupReadRetryPolicy(BlockingJobRunner threads, RestoreReporter? reporter, TimeProvider? timeoutClock)
+internal sealed class BackupReadRetryPolicy(BlockingJobRunner jobRunner, RestoreReporter? reporter, TimeProvider? timeoutClock)
 {
     public static readonly TimeSpan RetryDurationMax = TimeSpan.FromMinutes(5);
 
@@ -14,13 +14,13 @@ internal sealed class BackupReadRetryPolicy(BlockingJobRunner threads, RestoreRe
 
     /// <summary>Throws the request's last exception if it is permanent, or if the request has failed for <see cref="RetryDurationMax"/>.</summary>
     /// <param name="request">Makes one attempt.</param>
-    /// <param name="describe">Returns what has failed, such as "Cannot list the backups".</param>
+    /// <param name="describeFailure">Returns what has failed, such as "Cannot list the backups".</param>
     /// <param name="cancellationToken">Cancels the retries.</param>
-    public T Run<T>(Func<T> request, Func<string> describe, CancellationToken cancellationToken)
+    public T Run<T>(Func<T> request, Func<string> describeFailure, CancellationToken cancellationToken)
     {
-        long start = threads.Scheduler.GetTimestamp();
+        long startTimestamp = jobRunner.Scheduler.GetTimestamp();
         // The jitter keeps parallel downloads from retrying together against a service that throttles them.
-        Backoff backoff = new(PauseMin, PauseMax, () => (threads.Scheduler.NextRandom() & 0xFF) / 256.0);
+        Backoff backoff = new(PauseMin, PauseMax, () => (jobRunner.Scheduler.NextRandom() & 0xFF) / 256.0);
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -29,12 +29,13 @@ internal sealed class BackupReadRetryPolicy(BlockingJobRunner threads, RestoreRe
                 return request();
             }
             catch (Exception e) when (
-                !IsPermanent(e) && !cancellationToken.IsCancellationRequested && threads.Scheduler.GetElapsedTime(start) < RetryDurationMax)
+                !IsPermanent(e) && !cancellationToken.IsCancellationRequested
+                    && jobRunner.Scheduler.GetElapsedTime(startTimestamp) < RetryDurationMax)
             {
                 reporter?.ReportRetry(
-                    $"{describe()}: {e.Message.TrimEnd('.')}. The request is retried for up to {RetryDurationMax.TotalMinutes} minutes.");
+                    $"{describeFailure()}: {e.Message.TrimEnd('.')}. The request is retried for up to {RetryDurationMax.TotalMinutes} minutes.");
             }
-            threads.Sleep(backoff.Next(), cancellationToken);
+            jobRunner.Sleep(backoff.NextDelay(), cancellationToken);
         }
     }
 

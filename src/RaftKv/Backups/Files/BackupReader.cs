@@ -12,31 +12,31 @@ internal sealed class BackupReader
     public const int ReadAheadFilesMax = 32;
 
     private readonly IBackupTarget _target;
-    private readonly BlockingJobRunner _threads;
-    private readonly BackupReadRetryPolicy _retry;
+    private readonly BlockingJobRunner _jobRunner;
+    private readonly BackupReadRetryPolicy _retryPolicy;
     private readonly CancellationToken _cancellation;
-    private bool _hasReadPlainFile;
+    private bool _hasReadUnencryptedFile;
 
     /// <param name="target">The backup target.</param>
-    /// <param name="time">Selects the scheduler for threads and pauses.</param>
+    /// <param name="timeProvider">Selects the scheduler for threads and pauses.</param>
     /// <param name="reporter">Receives progress and retries. May be null.</param>
     /// <param name="cancellationToken">Cancels each wait, even if the target ignores the token.</param>
-    public BackupReader(IBackupTarget target, TimeProvider time, RestoreReporter? reporter, CancellationToken cancellationToken)
-        : this(target, time, TimeoutClockOf(target, time), reporter, cancellationToken)
+    public BackupReader(IBackupTarget target, TimeProvider timeProvider, RestoreReporter? reporter, CancellationToken cancellationToken)
+        : this(target, timeProvider, TimeoutClockOf(target, timeProvider), reporter, cancellationToken)
     {
     }
 
     /// <summary>Lets a test choose the clock of each <see cref="BackupReadAttempt"/>.</summary>
     public BackupReader(
-        IBackupTarget target, TimeProvider time, TimeProvider? timeoutClock, RestoreReporter? reporter, CancellationToken cancellationToken)
+        IBackupTarget target, TimeProvider timeProvider, TimeProvider? timeoutClock, RestoreReporter? reporter, CancellationToken cancellationToken)
     {
-        (_target, _threads, Reporter, _cancellation) = (target, new BlockingJobRunner(time), reporter, cancellationToken);
-        _retry = new BackupReadRetryPolicy(_threads, reporter, timeoutClock);
+        (_target, _jobRunner, Reporter, _cancellation) = (target, new BlockingJobRunner(timeProvider), reporter, cancellationToken);
+        _retryPolicy = new BackupReadRetryPolicy(_jobRunner, reporter, timeoutClock);
     }
 
     private BackupReader(BackupReader other, BackupKeyRing keys) =>
-        (_target, _threads, _retry, _cancellation, Reporter, Keys) =
-            (other._target, other._threads, other._retry, other._cancellation, other.Reporter, keys);
+        (_target, _jobRunner, _retryPolicy, _cancellation, Reporter, Keys) =
+            (other._target, other._jobRunner, other._retryPolicy, other._cancellation, other.Reporter, keys);
 
     public RestoreReporter? Reporter { get; }
 
@@ -53,12 +53,12 @@ internal sealed class BackupReader
     /// <summary>Returns a reader that also has the given keys.</summary>
     public BackupReader WithKeys(BackupKeyRing keys) => new(this, Keys.Union(keys));
 
-    public IReadOnlyList<string> List() => _retry.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
+    public IReadOnlyList<string> List() => _retryPolicy.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
 
     /// <summary>Copies any file as it is.</summary>
     public void Copy(string name, Stream destination)
     {
-        using BackupDownload download = new(_target, name, _retry, _cancellation);
+        using BackupDownload download = new(_target, name, _retryPolicy, _cancellation);
         foreach (ReadOnlyMemory<byte> piece in download.ReadPieces())
             destination.Write(piece.Span);
     }
@@ -66,7 +66,7 @@ internal sealed class BackupReader
     /// <inheritdoc cref="BackupFileCodec.Read" path="/*[not(self::param)]"/>
     public IEnumerable<ReadOnlyMemory<byte>> Read(BackupFileName name)
     {
-        using BackupDownload download = new(_target, name, _retry, _cancellation);
+        using BackupDownload download = new(_target, name, _retryPolicy, _cancellation);
         foreach (ReadOnlyMemory<byte> piece in ReadVerified(name, download))
             yield return piece;
     }
@@ -75,22 +75,23 @@ internal sealed class BackupReader
     public IEnumerable<(BackupFileName Name, IEnumerable<ReadOnlyMemory<byte>> Content)> ReadAll(IReadOnlyList<BackupFileName> names)
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(_cancellation);
-        Queue<(BackupDownload Download, Task Ahead)> window = new();
+        Queue<(BackupDownload Download, Task Ahead)> readAheadQueue = new();
         try
         {
             for (int index = 0; index < names.Count; index++)
             {
-                while (window.Count < Math.Min(ReadAheadFilesMax, names.Count - index))
-                    window.Enqueue(StartReadAhead(new BackupDownload(_target, names[index + window.Count], _retry, cancellation.Token)));
-                yield return (names[index], ReadVerified(names[index], window.Peek().Download));
-                Close(window.Dequeue());
+                while (readAheadQueue.Count < Math.Min(ReadAheadFilesMax, names.Count - index))
+                    readAheadQueue.Enqueue(
+                        StartReadAhead(new BackupDownload(_target, names[index + readAheadQueue.Count], _retryPolicy, cancellation.Token)));
+                yield return (names[index], ReadVerified(names[index], readAheadQueue.Peek().Download));
+                CloseDownload(readAheadQueue.Dequeue());
             }
         }
         finally
         {
             cancellation.Cancel();
-            while (window.TryDequeue(out (BackupDownload, Task) unread))
-                Close(unread);
+            while (readAheadQueue.TryDequeue(out (BackupDownload, Task) unreadDownload))
+                CloseDownload(unreadDownload);
         }
     }
 
@@ -99,11 +100,11 @@ internal sealed class BackupReader
 
     // Returns null, for no timeout, in two cases. A simulation has only one thread, so it cannot abandon a call. A folder's calls cannot be canceled,
     // and a retry would block in the same way.
-    private static TimeProvider? TimeoutClockOf(IBackupTarget target, TimeProvider time) =>
-        Scheduler.Of(time) is ThreadScheduler && target is not FolderTarget ? TimeProvider.System : null;
+    private static TimeProvider? TimeoutClockOf(IBackupTarget target, TimeProvider timeProvider) =>
+        Scheduler.Of(timeProvider) is ThreadScheduler && target is not FolderTarget ? TimeProvider.System : null;
 
     // Does not wait for the thread, which may hang in the target.
-    private static void Close((BackupDownload Download, Task Ahead) file) =>
+    private static void CloseDownload((BackupDownload Download, Task Ahead) file) =>
         _ = file.Ahead.ContinueWith(_ => file.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
     private IEnumerable<ReadOnlyMemory<byte>> ReadVerified(BackupFileName name, BackupDownload download)
@@ -118,19 +119,19 @@ internal sealed class BackupReader
     // write to the target could forge one.
     private void RecordKeyId(BackupFileName name, long keyId)
     {
-        if (keyId == 0 && Keys.Current is not null && !_hasReadPlainFile)
+        if (keyId == 0 && Keys.Current is not null && !_hasReadUnencryptedFile)
             Reporter?.Warn($"{name} is not encrypted, so its authenticity cannot be verified with the encryption key.");
-        (LastKeyId, _hasReadPlainFile) = (keyId, _hasReadPlainFile || keyId == 0);
+        (LastKeyId, _hasReadUnencryptedFile) = (keyId, _hasReadUnencryptedFile || keyId == 0);
     }
 
     private IReadOnlyList<string> ListOnce()
     {
-        using BackupReadAttempt attempt = _retry.BeginAttempt(_cancellation);
+        using BackupReadAttempt attempt = _retryPolicy.BeginAttempt(_cancellation);
         return attempt.List(_target);
     }
 
     // Each download gets its own thread, because a target may block.
-    private (BackupDownload, Task) StartReadAhead(BackupDownload download) => (download, _threads.Run(() =>
+    private (BackupDownload, Task) StartReadAhead(BackupDownload download) => (download, _jobRunner.Run(() =>
     {
         download.ReadAhead();
         return Task.CompletedTask;

@@ -14,12 +14,12 @@ internal sealed record BackupState
 
     private const byte Format = 1;
 
-    public static ReadOnlyMemory<byte> BlobName { get; } = BlobNames.Record(KeyRange.Bytes(RecordName));
+    public static ReadOnlyMemory<byte> BlobName { get; } = BlobNames.Record(KeyRange.ToUtf8(RecordName));
 
     /// <summary>The version of the record, or 0 if it does not exist yet.</summary>
     public long Version { get; init; }
 
-    /// <inheritdoc cref="BackupFileName.History"/>
+    /// <inheritdoc cref="BackupFileName.HistoryId"/>
     public ulong HistoryId { get; init; }
 
     /// <summary>The latest change file.</summary>
@@ -111,7 +111,7 @@ internal sealed record BackupState
                 LastGenerationBeforeErasure = reader.ReadVarint(BackupFileName.IdMask),
             };
         }
-        return isKnownFormat && !reader.Failed ? state : new BackupState { Version = record.Version };
+        return isKnownFormat && !reader.HasFailed ? state : new BackupState { Version = record.Version };
     }
 
     public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>

@@ -7,14 +7,14 @@ internal sealed class CacheEvictingFileStream(string path) : FileStream(path, Fi
 {
     private const int EvictionStepBytes = 8 << 20;
 
-    private long _evictedEnd;
+    private long _evictedEndOffset;
 
     // In a derived class, FileStream routes Read(Span) to this overload too.
     public override int Read(byte[] buffer, int offset, int count)
     {
-        int read = base.Read(buffer, offset, count);
-        for (; Position - _evictedEnd >= EvictionStepBytes; _evictedEnd += EvictionStepBytes)
-            OsFileCacheEvictor.Evict(SafeFileHandle, _evictedEnd, EvictionStepBytes);
-        return read;
+        int bytesRead = base.Read(buffer, offset, count);
+        for (; Position - _evictedEndOffset >= EvictionStepBytes; _evictedEndOffset += EvictionStepBytes)
+            OsFileCacheEvictor.Evict(SafeFileHandle, _evictedEndOffset, EvictionStepBytes);
+        return bytesRead;
     }
 }

@@ -13,19 +13,19 @@ internal static class ChangeFileCompressor
     public static IEnumerable<ReadOnlyMemory<byte>> Compress(IEnumerable<ReadOnlyMemory<byte>> content)
     {
         yield return Magic;
-        (CompressedBlockWriter blocks, ArrayBufferWriter<byte> buffer, long offset) = (new(), new(), 0);
+        (CompressedBlockWriter blockWriter, ArrayBufferWriter<byte> buffer, long offset) = (new(), new(), 0);
         foreach (ReadOnlyMemory<byte> piece in content)
         {
             buffer.Write(piece.Span);
             if (buffer.WrittenCount < CompressedBlockWriter.TargetUncompressedBytes)
                 continue;
-            ReadOnlyMemory<byte> block = blocks.Write(buffer.WrittenSpan, offset);
+            ReadOnlyMemory<byte> block = blockWriter.Write(buffer.WrittenSpan, offset);
             offset += block.Length;
             buffer.ResetWrittenCount();
             yield return block;
         }
         if (buffer.WrittenCount > 0)
-            yield return blocks.Write(buffer.WrittenSpan, offset);
+            yield return blockWriter.Write(buffer.WrittenSpan, offset);
     }
 
     /// <summary>Returns the plain content in pieces. Each piece is valid until the next is requested.</summary>
@@ -33,32 +33,34 @@ internal static class ChangeFileCompressor
     /// <exception cref="InvalidDataException">A block is truncated or damaged.</exception>
     public static IEnumerable<ReadOnlyMemory<byte>> Decompress(IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        CompressedBlockReader? blocks = null;
-        foreach ((int number, ReadOnlyMemory<byte> piece) in content.Index())
+        CompressedBlockReader? blockReader = null;
+        foreach ((int pieceIndex, ReadOnlyMemory<byte> piece) in content.Index())
         {
-            if (number == 0 && piece.Span.SequenceEqual(Magic))
+            if (pieceIndex == 0 && piece.Span.SequenceEqual(Magic))
             {
-                blocks = new CompressedBlockReader(0);
+                blockReader = new CompressedBlockReader(0);
             }
-            else if (blocks is null)
+            else if (blockReader is null)
             {
                 yield return piece;
             }
             else
             {
-                for (ReadOnlyMemory<byte> rest = piece; TryRead(blocks, ref rest, out ReadOnlyMemory<byte> plain);)
-                    yield return plain;
+                for (ReadOnlyMemory<byte> remainingInput = piece; TryReadBlock(
+                    blockReader, ref remainingInput, out ReadOnlyMemory<byte> decompressedBlock);)
+                    yield return decompressedBlock;
             }
         }
-        if (blocks is { HasPartialBlock: true })
+        if (blockReader is { HasPartialBlock: true })
             throw new InvalidDataException("its last block is incomplete");
     }
 
-    private static bool TryRead(CompressedBlockReader blocks, ref ReadOnlyMemory<byte> rest, out ReadOnlyMemory<byte> plain)
+    private static bool TryReadBlock(
+        CompressedBlockReader blockReader, ref ReadOnlyMemory<byte> remainingInput, out ReadOnlyMemory<byte> decompressedBlock)
     {
-        ReadOnlySpan<byte> bytes = rest.Span;
-        bool isRead = blocks.TryRead(ref bytes, out plain);
-        rest = rest[^bytes.Length..];
-        return isRead;
+        ReadOnlySpan<byte> bytes = remainingInput.Span;
+        bool hasReadBlock = blockReader.TryRead(ref bytes, out decompressedBlock);
+        remainingInput = remainingInput[^bytes.Length..];
+        return hasReadBlock;
     }
 }

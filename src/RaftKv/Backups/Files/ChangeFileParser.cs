@@ -14,13 +14,13 @@ internal static class ChangeFileParser
         foreach (ReadOnlyMemory<byte> piece in ChangeFileCompressor.Decompress(content))
         {
             buffer.Write(piece.Span);
-            ReadOnlyMemory<byte> rest = buffer.WrittenMemory;
-            while (BackupEntry.TryRead(ref rest, out BackupEntry entry))
+            ReadOnlyMemory<byte> unparsedBytes = buffer.WrittenMemory;
+            while (BackupEntry.TryRead(ref unparsedBytes, out BackupEntry entry))
                 yield return entry;
-            if (rest.Length == buffer.WrittenCount)
+            if (unparsedBytes.Length == buffer.WrittenCount)
                 continue;
             buffer.ResetWrittenCount();
-            buffer.Write(rest.Span);
+            buffer.Write(unparsedBytes.Span);
         }
         if (buffer.WrittenCount > 0)
             throw new InvalidDataException("the change file is truncated");
@@ -49,7 +49,8 @@ internal static class ChangeFileParser
 
     // An empty value matches any value, because the store may have dropped a transient value between the two reads.
     private static bool AreSame(in BackupEntry left, in BackupEntry right) =>
-        (left.Revision, left.SubRevision, left.Lease, left.ToVersion().Version) == (right.Revision, right.SubRevision, right.Lease, right.ToVersion()
+        (left.Revision, left.SubRevision, left.LeaseId, left.ToVersion()
+            .Version) == (right.Revision, right.SubRevision, right.LeaseId, right.ToVersion()
             .Version)
         && left.Key.Span.SequenceEqual(right.Key.Span)
         && (left.Value.IsEmpty || right.Value.IsEmpty || left.Value.Span.SequenceEqual(right.Value.Span));

@@ -11,7 +11,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
     private const int PieceBytes = 256 * 1024;
 
     // Flush in small steps, because one large flush would delay log flushes on the same disk. Only Linux can start write-back without a flush.
-    private static readonly long FlushBytes = OperatingSystem.IsLinux() ? 512 << 10 : 4 << 20;
+    private static readonly long FlushIntervalBytes = OperatingSystem.IsLinux() ? 512 << 10 : 4 << 20;
 
     private readonly string _folder = Path.GetFullPath(folder);
 
@@ -79,20 +79,20 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
     private static void Copy(Stream content, IStorageFile file)
     {
         byte[] piece = new byte[PieceBytes];
-        (long flushed, long evicted) = (0, 0);
+        (long flushedOffset, long evictedOffset) = (0, 0);
         // Full buffers keep the writes aligned, which halves their cost in the page cache.
-        while (content.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var read)
+        while (content.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var bytesRead)
         {
-            file.Write(file.Length, piece.AsSpan(0, read));
-            if (file.Length - flushed < FlushBytes)
+            file.Write(file.Length, piece.AsSpan(0, bytesRead));
+            if (file.Length - flushedOffset < FlushIntervalBytes)
                 continue;
             if (OperatingSystem.IsLinux())
-                file.BeginWriteBack(flushed, file.Length - flushed);
+                file.BeginWriteBack(flushedOffset, file.Length - flushedOffset);
             else
                 file.Flush();
             // Evict the previous range, which is on disk by now. That frees the page cache for the store, and makes verification read from the disk.
-            file.Evict(evicted, flushed - evicted);
-            (evicted, flushed) = (flushed, file.Length);
+            file.Evict(evictedOffset, flushedOffset - evictedOffset);
+            (evictedOffset, flushedOffset) = (flushedOffset, file.Length);
         }
         file.Flush();
     }

@@ -9,7 +9,7 @@ namespace RaftKv.Backups;
 /// </summary>
 internal static class JournalEntryCodec
 {
-    private static readonly byte[] Name = KeyRange.Bytes("raftkv/journal");
+    private static readonly byte[] Name = KeyRange.ToUtf8("raftkv/journal");
 
     /// <summary>Encodes the journal. An empty first entry marks that the file has a complete journal.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(IEnumerable<MetadataChange> changes)
@@ -24,11 +24,11 @@ internal static class JournalEntryCodec
                 writer.WriteVarint(change.Revision);
                 writer.WriteBytes(change.Name);
                 writer.WriteBytes(change.Value);
-                writer.WriteLeaseId(change.Lease);
-                writer.WriteVarint(change.TimeToLive);
+                writer.WriteLeaseId(change.LeaseId);
+                writer.WriteVarint(change.TimeToLiveMillis);
             }));
         }
-        yield return entries.Written;
+        yield return entries.WrittenMemory;
     }
 
     /// <summary>Decodes a record entry that precedes the record table. Returns null for the empty marker.</summary>
@@ -40,8 +40,8 @@ internal static class JournalEntryCodec
         FieldReader reader = new(entry.Value);
         MetadataChange change = new((MetadataChangeKind)reader.ReadByte(), reader.ReadVarint(long.MaxValue))
         {
-            Name = reader.ReadBytes().ToArray(), Value = reader.ReadBytes().ToArray(), Lease = reader.ReadLeaseId(),
-            TimeToLive = reader.ReadVarint(long.MaxValue),
+            Name = reader.ReadBytes().ToArray(), Value = reader.ReadBytes().ToArray(), LeaseId = reader.ReadLeaseId(),
+            TimeToLiveMillis = reader.ReadVarint(long.MaxValue),
         };
         return reader.IsFullyRead && Enum.IsDefined(change.Kind) ? change : throw new InvalidDataException("its journal cannot be read");
     }

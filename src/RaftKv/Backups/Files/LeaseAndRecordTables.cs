@@ -19,20 +19,22 @@ internal static class LeaseAndRecordTables
     private const long RoundingStepMillisMax = 3_600_000;
 
     /// <summary>Lists a page of blobs from one read view.</summary>
-    public delegate IReadOnlyList<NamedBlob> BlobLister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
+    public delegate IReadOnlyList<NamedBlob> BlobLister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> afterName, int count);
 
-    public static BlobLister ListerFor(MvccReadTransaction view) => (prefix, after, count) => view.ListBlobs(prefix.Span, after.Span, count);
+    public static BlobLister ListerFor(MvccReadTransaction view) => (prefix, afterName, count) => view.ListBlobs(prefix.Span, afterName.Span, count);
 
-    public static BlobLister ListerFor(MvccWriteTransaction batch) => (prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count);
+    public static BlobLister ListerFor(MvccWriteTransaction batch) =>
+        (prefix, afterName, count) => batch.ListBlobs(prefix.Span, afterName.Span, count);
 
     /// <summary>Encodes all leases.</summary>
     /// <param name="listBlobs">Lists the blobs.</param>
-    /// <param name="clock">The cluster's clock. Null omits the remaining times, which builds before machine format 6 cannot read.</param>
-    public static IEnumerable<ReadOnlyMemory<byte>> EncodeLeases(BlobLister listBlobs, ClusterTime? clock) =>
+    /// <param name="clusterTime">The cluster's clock. Null omits the remaining times, which builds before machine format 6 cannot read.</param>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeLeases(BlobLister listBlobs, ClusterTime? clusterTime) =>
         EncodeTable(BackupEntryKind.LeaseTableStart, ListPages(listBlobs, BlobNames.LeasePrefix, LeasesPerPage), (entries, blob) =>
         {
-            (long id, LeaseRecord lease) = (BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value));
-            entries.WriteLease(id, lease.TimeToLive, clock is { } now ? RoundedRemainingMillis(lease, now.MillisForLease(id)) : null);
+            (long leaseId, LeaseRecord lease) = (BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value));
+            entries.WriteLease(
+                leaseId, lease.TimeToLiveMillis, clusterTime is { } now ? RoundedRemainingMillis(lease, now.MillisForLease(leaseId)) : null);
         });
 
     /// <summary>Encodes the leases that ended after a log entry. The lease table must follow, because it replaces them in a whole file.</summary>
@@ -44,7 +46,7 @@ internal static class LeaseAndRecordTables
             if (EndedLeaseRingBuffer.Decode(blob.Value) is var lease && lease.Index > index)
                 entries.WriteLease(lease.Id, lease.TimeToLive);
         }
-        return entries.Written;
+        return entries.WrittenMemory;
     }
 
     /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
@@ -55,22 +57,23 @@ internal static class LeaseAndRecordTables
                 entries.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecordTable.Decode("", record.Value).Value);
         });
 
-    public static void PutLease(MvccWriteTransaction batch, long id, long timeToLive, long? remaining = null) =>
+    public static void PutLease(MvccWriteTransaction batch, long leaseId, long timeToLiveMillis, long? remainingMillis = null) =>
         batch.PutBlob(
-            BlobNames.Lease(id), new LeaseRecord(timeToLive, RestoreChunkApplier.RestoredRecordVersion, remaining ?? timeToLive).Encode().Span);
+            BlobNames.Lease(leaseId),
+            new LeaseRecord(timeToLiveMillis, RestoreChunkApplier.RestoredRecordVersion, remainingMillis ?? timeToLiveMillis).Encode().Span);
 
     /// <summary>Gives every lease its full time to live.</summary>
     public static void RenewLeases(MvccWriteTransaction batch)
     {
         foreach (NamedBlob blob in ListPages(ListerFor(batch), BlobNames.LeasePrefix, LeasesPerPage).SelectMany(static page => page))
-            PutLease(batch, BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLive);
+            PutLease(batch, BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLiveMillis);
     }
 
     public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
         batch.PutBlob(BlobNames.Record(name), StoredRecordTable.Encode(value, RestoreChunkApplier.RestoredRecordVersion));
 
     /// <summary>Deletes all blobs whose names begin with the prefix.</summary>
-    public static void Clear(MvccWriteTransaction batch, ReadOnlyMemory<byte> prefix)
+    public static void ClearTable(MvccWriteTransaction batch, ReadOnlyMemory<byte> prefix)
     {
         while (batch.ListBlobs(prefix.Span, default, DeletionsPerPage) is [_, ..] page)
         {
@@ -79,7 +82,7 @@ internal static class LeaseAndRecordTables
         }
     }
 
-    public static long Digest(IEnumerable<ReadOnlyMemory<byte>> table)
+    public static long ComputeDigest(IEnumerable<ReadOnlyMemory<byte>> table)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (ReadOnlyMemory<byte> piece in table)
@@ -87,18 +90,19 @@ internal static class LeaseAndRecordTables
         return BinaryPrimitives.ReadInt64LittleEndian(hash.GetHashAndReset());
     }
 
-    public static IEnumerable<IReadOnlyList<NamedBlob>> ListPages(BlobLister listBlobs, ReadOnlyMemory<byte> prefix, int count)
+    public static IEnumerable<IReadOnlyList<NamedBlob>> ListPages(BlobLister listBlobs, ReadOnlyMemory<byte> prefix, int pageSize)
     {
-        for (ReadOnlyMemory<byte> after = default; listBlobs(prefix, after, count) is [_, ..] page; after = page[^1].Name)
+        for (ReadOnlyMemory<byte> afterName = default; listBlobs(prefix, afterName, pageSize) is [_, ..] page; afterName = page[^1].Name)
             yield return page;
     }
 
     // Rounds the clock to steps of at most 1% of the time to live, because every change makes the next backup save the lease table again. The steps
     // are powers of two, so that many leases change at the same moment.
-    private static long RoundedRemainingMillis(in LeaseRecord lease, long clock)
+    private static long RoundedRemainingMillis(in LeaseRecord lease, long nowMillis)
     {
-        long step = 1L << BitOperations.Log2((ulong)Math.Clamp(lease.TimeToLive / 100, RoundingStepMillisMin, RoundingStepMillisMax));
-        return Math.Max(1, lease.RemainingAt(clock / step * step));
+        long roundingStepMillis = 1L << BitOperations.Log2(
+            (ulong)Math.Clamp(lease.TimeToLiveMillis / 100, RoundingStepMillisMin, RoundingStepMillisMax));
+        return Math.Max(1, lease.RemainingMillisAt(nowMillis / roundingStepMillis * roundingStepMillis));
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> EncodeTable(
@@ -110,11 +114,11 @@ internal static class LeaseAndRecordTables
         {
             foreach (NamedBlob blob in page)
                 write(entries, blob);
-            if (entries.Written.Length < BackupFrameCodec.PayloadBytesMax)
+            if (entries.WrittenMemory.Length < BackupFrameCodec.PayloadBytesMax)
                 continue;
-            yield return entries.Written;
+            yield return entries.WrittenMemory;
             entries.Clear();
         }
-        yield return entries.Written;
+        yield return entries.WrittenMemory;
     }
 }

@@ -1,34 +1,34 @@
 namespace RaftKv.Backups;
 
 /// <summary>Reports the progress and the retries of a restore, each at most every ten seconds. It is thread-safe.</summary>
-/// <param name="time">The clock that spaces the reports.</param>
-/// <param name="inform">Receives progress as a phrase without a subject, such as "has read 3 files".</param>
-/// <param name="warn">Receives whole sentences.</param>
-internal sealed class RestoreReporter(TimeProvider time, Action<string> inform, Action<string> warn)
+/// <param name="timeProvider">The clock that spaces the reports.</param>
+/// <param name="logInformation">Receives progress as a phrase without a subject, such as "has read 3 files".</param>
+/// <param name="logWarning">Receives whole sentences.</param>
+internal sealed class RestoreReporter(TimeProvider timeProvider, Action<string> logInformation, Action<string> logWarning)
 {
-    private static readonly TimeSpan Period = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private long? _progressReportedAt = time.GetTimestamp();
+    private long? _progressReportedAt = timeProvider.GetTimestamp();
     private long? _retryReportedAt;
 
-    public void ReportProgress(Func<string> describe) => Report(ref _progressReportedAt, () => inform(describe()));
+    public void ReportProgress(Func<string> describe) => ReportIfDue(ref _progressReportedAt, () => logInformation(describe()));
 
-    public void ReportRetry(string warning) => Report(ref _retryReportedAt, () => warn(warning));
+    public void ReportRetry(string warning) => ReportIfDue(ref _retryReportedAt, () => logWarning(warning));
 
     public void Warn(string warning)
     {
         lock (_lock)
-            warn(warning);
+            logWarning(warning);
     }
 
-    private void Report(ref long? reportedAt, Action report)
+    private void ReportIfDue(ref long? reportedAt, Action report)
     {
         lock (_lock)
         {
-            if (reportedAt is { } last && time.GetElapsedTime(last) < Period)
+            if (reportedAt is { } lastTimestamp && timeProvider.GetElapsedTime(lastTimestamp) < ReportInterval)
                 return;
-            reportedAt = time.GetTimestamp();
+            reportedAt = timeProvider.GetTimestamp();
             report();
         }
     }

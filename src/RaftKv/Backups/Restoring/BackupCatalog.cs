@@ -30,8 +30,8 @@ internal sealed class BackupCatalog(BackupReader reader)
         string? warning = null;
         foreach ((int index, BackupHistory history) in lineage.Index())
         {
-            RestorePlan[] plans = [.. Candidates(history, options, now).Select(last =>
-                new RestorePlan(history, last, options.Revision == 0 ? last.Revision : options.Revision, newestRevision)
+            RestorePlan[] plans = [.. FindCandidateFiles(history, options, now).Select(lastChangeFile =>
+                new RestorePlan(history, lastChangeFile, options.Revision == 0 ? lastChangeFile.Revision : options.Revision, newestRevision)
                 {
                     Predecessors = lineage[(index + 1)..], Successors = _listing.Successors(history), Warning = warning,
                 })];
@@ -39,7 +39,8 @@ internal sealed class BackupCatalog(BackupReader reader)
             if (plans.Length > 0 && history.IsUnfinished && history != lineage[^1] && options is { Revision: 0, History: null or "" })
             {
                 warning ??= $"The newer history {BackupFileName.Describe(history.Id)} was skipped, because it has no complete full backup. "
-                    + $"Its writes, up to revision {history.Head.Revision} of {BackupFileName.Describe(history.Head.Time)}, are not restored.";
+                    + $"Its writes, up to revision {history.NewestChangeFile.Revision} of "
+                    + $"{BackupFileName.Describe(history.NewestChangeFile.CapturedAt)}, are not restored.";
                 continue;
             }
             if (plans.Length > 0 && history != lineage[0] && options.Revision > _listing.LastSharedRevision(history))
@@ -51,42 +52,46 @@ internal sealed class BackupCatalog(BackupReader reader)
             }
             if (plans.FirstOrDefault(static plan => plan.FullBackups.Any()) is { } plan)
                 return RequireOneBranch(plan);
-            if (plans is [var broken, ..])
-                throw RestoreError($"{DescribeMissingFile(broken)} {broken.DescribeFallback([])}");
+            if (plans is [var brokenPlan, ..])
+                throw RestoreError($"{DescribeMissingFile(brokenPlan)} {brokenPlan.DescribeFallback([])}");
         }
-        string requested = options.Time is { } time ? $"state of {BackupFileName.Describe(time)} or before" : $"revision {options.Revision}";
-        IEnumerable<string> ranges = lineage.Reverse().SelectMany(RestorableRanges).TakeLast(10).Select(static range =>
-            $"{range.First.Revision} to {range.Last.Revision} (until {BackupFileName.Describe(range.Last.Time)})");
+        string requestedPointText = options.Time is { } time ? $"state of {BackupFileName.Describe(time)} or before" : $"revision {options.Revision}";
+        IEnumerable<string> rangeDescriptions = lineage.Reverse().SelectMany(RestorableRanges).TakeLast(10).Select(static range =>
+            $"{range.First.Revision} to {range.Last.Revision} (until {BackupFileName.Describe(range.Last.CapturedAt)})");
         throw RestoreError(
-            $"{reader} has no {requested}. The revisions that can be restored are: {string.Join(", ", ranges.DefaultIfEmpty("none"))}.");
+            $"{reader} has no {requestedPointText}. The revisions that can be restored are: "
+                + $"{string.Join(", ", rangeDescriptions.DefaultIfEmpty("none"))}.");
     }
 
     /// <summary>Rebuilds the plan of a restore that an earlier leader began.</summary>
     /// <exception cref="RaftKvException">The target lacks files that the plan needs.</exception>
-    public RestorePlan ResumePlan(BackupFileName last, long revision, long newestRevision) =>
-        _listing.GetHistory(last.History) is var found && found.Contains(last) && new RestorePlan(found, last, revision, newestRevision) is var plan
+    public RestorePlan ResumePlan(BackupFileName lastChangeFile, long revision, long newestRevision) =>
+        _listing.GetHistory(lastChangeFile.HistoryId) is var history && history.Contains(lastChangeFile)
+            && new RestorePlan(history, lastChangeFile, revision, newestRevision) is var plan
             && plan.FullBackups.Any()
-            ? plan with { Predecessors = [.. _listing.Lineage(found).Skip(1)], Successors = _listing.Successors(found) }
+            ? plan with { Predecessors = [.. _listing.Lineage(history).Skip(1)], Successors = _listing.Successors(history) }
             : throw RestoreError(
-                $"The restore of {last} cannot be resumed, because {reader} lacks that file or an earlier file of its backup chain.");
+                $"The restore of {lastChangeFile} cannot be resumed, because {reader} lacks that file or an earlier file of its backup chain.");
 
     // Returns the best candidate first. Several files may end at one revision, because leases and records change without a new revision. The last of
     // those files wins.
-    private static IEnumerable<BackupFileName> Candidates(BackupHistory history, RestoreOptions options, DateTimeOffset now)
+    private static IEnumerable<BackupFileName> FindCandidateFiles(BackupHistory history, RestoreOptions options, DateTimeOffset now)
     {
         if (options.Time is { } time)
-            return PointInTimeSearch.Choose(history.MainChain(), time, now) is { } saved ? [saved] : [];
+            return PointInTimeSearch.FindFileAtTime(history.MainChain(), time, now) is { } savedFile ? [savedFile] : [];
         if (options.Revision == 0)
-            return [history.Head];
-        BackupFileName[] main = [.. history.MainChain().Where(ContainsRevision).Reverse().OrderBy(file => file.Revision != options.Revision)];
-        return main.Union(history.ChangeFiles.Where(ContainsRevision));
+            return [history.NewestChangeFile];
+        BackupFileName[] mainChainFiles =
+            [.. history.MainChain().Where(ContainsRevision).Reverse().OrderBy(file => file.Revision != options.Revision)];
+        return mainChainFiles.Union(history.ChangeFiles.Where(ContainsRevision));
 
         bool ContainsRevision(BackupFileName file) => file.FromRevision <= options.Revision && options.Revision <= file.Revision;
     }
 
-    private string DescribeMissingFile(RestorePlan plan) => plan.History.Ancestry(plan.LastChangeFile).Last() is var first && first.ParentId == 0
-        ? $"{reader} lacks the full backup *-{first.Id:x12}.full, which {first} follows; it may never have been completed."
-        : $"{reader} lacks the file *-{first.FromRevision}-{first.ParentId:x12}-*.changes, which {first} follows.";
+    private string DescribeMissingFile(RestorePlan plan) => plan.History.Ancestry(plan.LastChangeFile).Last() is var oldestFile
+        && oldestFile.ParentId == 0
+        ? $"{reader} lacks the full backup *-{oldestFile.Id:x12}.full, which {oldestFile} follows; it may never have been completed."
+        : $"{reader} lacks the file *-{oldestFile.FromRevision}-{oldestFile.ParentId:x12}-*.changes, which {oldestFile} follows.";
 
     private BackupHistory SelectHistory(string? historyId)
     {
@@ -101,7 +106,8 @@ internal sealed class BackupCatalog(BackupReader reader)
         if (matches is [var match])
             return match;
         IEnumerable<string> descriptions = Histories.Select(static history =>
-            $"{BackupFileName.Describe(history.Id)} (revision {history.Head.Revision} of {BackupFileName.Describe(history.Head.Time)}"
+            $"{BackupFileName.Describe(history.Id)} (revision {history.NewestChangeFile.Revision} of "
+                + $"{BackupFileName.Describe(history.NewestChangeFile.CapturedAt)}"
             + (history.FullBackups.Count == 0 ? ", without a full backup)" : ")"));
         throw RestoreError(
             $"{reader} holds the backups of "
@@ -114,10 +120,11 @@ internal sealed class BackupCatalog(BackupReader reader)
     private RestorePlan RequireOneBranch(RestorePlan plan)
     {
         BackupHistory history = plan.History;
-        BackupFileName[] main = [.. history.Ancestry(history.Head)];
+        BackupFileName[] mainChainFiles = [.. history.Ancestry(history.NewestChangeFile)];
         IEnumerable<(BackupFileName Own, BackupFileName Rival)> overlaps =
-            from sideFile in history.ChangeFiles.Where(file => file.Time > history.Head.Time && file.FromRevision < plan.Revision).Except(main)
-            from mainFile in main
+            from sideFile in history.ChangeFiles.Where(
+                file => file.CapturedAt > history.NewestChangeFile.CapturedAt && file.FromRevision < plan.Revision).Except(mainChainFiles)
+            from mainFile in mainChainFiles
             where Math.Max(mainFile.FromRevision, sideFile.FromRevision) < Math.Min(mainFile.Revision, sideFile.Revision)
             select (mainFile, sideFile);
         foreach ((BackupFileName mainFile, BackupFileName sideFile) in overlaps.Take(ComparedFilesMax))

@@ -26,12 +26,12 @@ internal sealed class BootstrapRestore(
     private const int PiecesInFlightMax = 4;
 
     // Room for the command's source, offset and length fields.
-    private const int CommandOverhead = 256;
+    private const int CommandOverheadBytes = 256;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
-    private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
-    private readonly BlockingJobRunner _threads = new(node.Time);
+    private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverheadBytes);
+    private readonly BlockingJobRunner _jobRunner = new(node.Time);
 
     /// <summary>
     /// Completes when the member's store is usable. Waits only if the store is partly restored, or is empty with a restore configured.
@@ -39,17 +39,17 @@ internal sealed class BootstrapRestore(
     /// <exception cref="RaftKvException">This member is the leader and cannot restore the backup, or it has stopped.</exception>
     public Task CompleteAsync()
     {
-        if (IsPending(out _))
-            return _threads.Run(RunAsync);
+        if (IsRestorePending(out _))
+            return _jobRunner.Run(RunAsync);
         // Do not warn in a cluster that was restored, where the setting may stay in place. Such a cluster's revision is at least RevisionBump.
         if (options.Restore is not null && machine.Signal.Revision is < StoreRecovery.RevisionBump and var revision)
-            BackupLog.RestoreIgnored(StoreLog.Of(options), node.Status.NodeId, revision);
+            BackupLog.RestoreIgnored(StoreLog.CreateLogger(options), node.Status.NodeId, revision);
         return Task.CompletedTask;
     }
 
-    private bool IsPending(out BackupLoadProgress? progress)
+    private bool IsRestorePending(out BackupLoadProgress? progress)
     {
-        machine.Readers.Enter();
+        machine.ReaderGate.Enter();
         try
         {
             using MvccReadTransaction view = machine.Store.BeginRead();
@@ -64,7 +64,7 @@ internal sealed class BootstrapRestore(
         }
         finally
         {
-            machine.Readers.Leave();
+            machine.ReaderGate.Leave();
         }
     }
 
@@ -74,20 +74,20 @@ internal sealed class BootstrapRestore(
         LogStep("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
         try
         {
-            while (IsPending(out _))
+            while (IsRestorePending(out _))
             {
                 if (node.Status.StopReason is { } stopReason)
                     throw stopReason;
                 if (node.Status.Raft.Role == Role.Leader)
                     await RestoreAsLeaderAsync().InPlace();
-                await _threads.Pause(PollInterval, cancellationToken);
+                await _jobRunner.Pause(PollInterval, cancellationToken);
             }
         }
         finally
         {
-            using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
-            foreach (string name in scratch.List())
-                scratch.Delete(name);
+            using IStorageDirectory scratchDirectory = machine.Directory.OpenDirectory(ScratchFolder);
+            foreach (string name in scratchDirectory.List())
+                scratchDirectory.Delete(name);
         }
     }
 
@@ -95,17 +95,17 @@ internal sealed class BootstrapRestore(
     {
         try
         {
-            await _threads.Wait(node.ReadBarrierAsync(cancellationToken));
-            if (!IsPending(out BackupLoadProgress? progress))
+            await _jobRunner.Wait(node.ReadBarrierAsync(cancellationToken));
+            if (!IsRestorePending(out BackupLoadProgress? progress))
                 return;
-            if (options.Restore is not { } restore)
+            if (options.Restore is not { } restoreOptions)
             {
                 throw BackupCatalog.RestoreError(
                     "The cluster is only partially restored, and the setting Restore was removed. Set Restore to its previous value, or restart all "
                     + "members with empty directories.");
             }
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
-                await RestoreAsync(restore, progress is null ? null : RestorePosition.Decode(progress)).InPlace();
+                await RestoreAsync(restoreOptions, progress is null ? null : RestorePosition.Decode(progress)).InPlace();
             else if (!options.ActivatesFormats)
             {
                 throw BackupCatalog.RestoreError("The backup cannot be restored, because the newest data format is not active: bootstrap the cluster "
@@ -123,25 +123,25 @@ internal sealed class BootstrapRestore(
         }
     }
 
-    private async Task RestoreAsync(RestoreOptions restore, RestorePosition? resumeAt)
+    private async Task RestoreAsync(RestoreOptions restoreOptions, RestorePosition? resumePosition)
     {
-        RestoreReporter reporter = new(_threads.Scheduler, LogStep, Warn);
-        BackupReader reader = new(BackupReader.ResolveTarget(restore.Folder, restore.Target), node.Time, reporter, cancellationToken)
+        RestoreReporter reporter = new(_jobRunner.Scheduler, LogStep, Warn);
+        BackupReader reader = new(BackupReader.ResolveTarget(restoreOptions.Folder, restoreOptions.Target), node.Time, reporter, cancellationToken)
         {
-            Keys = restore.ReadEncryptionKeys().Union(options.ReadBackupKeys()),
+            Keys = restoreOptions.ReadEncryptionKeys().Union(options.ReadBackupKeys()),
         };
         BackupCatalog catalog = new(reader);
-        RestorePlan plan = resumeAt is null
-            ? catalog.ChoosePlan(restore, options.TimeProvider.GetUtcNow())
-            : catalog.ResumePlan(resumeAt.LastFile, resumeAt.Revision, resumeAt.NewestRevision);
+        RestorePlan plan = resumePosition is null
+            ? catalog.ChoosePlan(restoreOptions, options.TimeProvider.GetUtcNow())
+            : catalog.ResumePlan(resumePosition.LastFile, resumePosition.Revision, resumePosition.NewestRevision);
         if (plan.Warning is { } warning)
             Warn(warning);
-        LogStep($"restores revision {plan.Revision} of {BackupFileName.Describe(plan.LastChangeFile.Time)} from {reader}");
+        LogStep($"restores revision {plan.Revision} of {BackupFileName.Describe(plan.LastChangeFile.CapturedAt)} from {reader}");
         StoreMemory memory = options.DivideMemory();
         // Every attempt builds this store again, and the log makes its content durable.
-        using NonFlushingDirectory scratch = new(machine.Directory.OpenDirectory(ScratchFolder));
+        using NonFlushingDirectory scratchDirectory = new(machine.Directory.OpenDirectory(ScratchFolder));
         using MvccStore store = new RestoredStoreBuilder(
-            reader, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
+            reader, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratchDirectory, false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
             RestoredStateCleaner.RemoveOldClusterState(batch);
@@ -149,25 +149,26 @@ internal sealed class BootstrapRestore(
             batch.Commit(store.Applied);
         }
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
-        RestorePosition start = resumeAt
+        RestorePosition startPosition = resumePosition
             ?? new(plan.LastChangeFile, plan.Revision, plan.NewestRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth,
                 Offset: 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.NewestRevision + StoreRecovery.RevisionBump;
-        await SendAsync(Split(Encode(view, revision, start.HasLeaseTimes, memory.AnswerBytes), start, reporter)).InPlace();
+        await SendAsync(
+            SplitIntoCommands(Encode(view, revision, startPosition.HasLeaseTimes, memory.AnswerBytes), startPosition, reporter)).InPlace();
         LogStep($"has restored the backup; the cluster begins at revision {revision}");
     }
 
     private async Task SendAsync(IEnumerable<EncodedLoadCommand> pieces)
     {
-        Queue<(EncodedLoadCommand, Task)> inFlight = new();
+        Queue<(EncodedLoadCommand, Task)> inFlightProposals = new();
         foreach (EncodedLoadCommand piece in pieces)
         {
-            await ConfirmAsync(inFlight, inFlightMax: PiecesInFlightMax - 1).InPlace();
+            await ConfirmProposalsAsync(inFlightProposals, inFlightMax: PiecesInFlightMax - 1).InPlace();
             if (!IsApplied(piece, out _))
-                inFlight.Enqueue((piece, TryProposeAsync(piece)));
+                inFlightProposals.Enqueue((piece, TryProposeAsync(piece)));
         }
-        await ConfirmAsync(inFlight, inFlightMax: 0).InPlace();
+        await ConfirmProposalsAsync(inFlightProposals, inFlightMax: 0).InPlace();
     }
 
     // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset. Each chunk is valid until the next.
@@ -175,39 +176,41 @@ internal sealed class BootstrapRestore(
     {
         Invariant.Check(view.CompactedRevision == view.Revision);
         BackupEntryWriter entries = new();
-        CompactedVersionCursor versions = view.ScanCompactedVersions(sortBytes);
-        while (versions.TryCopyNext(out StoredVersion version))
+        CompactedVersionCursor versionCursor = view.ScanCompactedVersions(sortBytes);
+        while (versionCursor.TryCopyNext(out StoredVersion version))
         {
             if (!version.IsDeletion)
                 entries.WriteVersion(version);
-            if (entries.Written.Length < _pieceBytes / 8 * 7)
+            if (entries.WrittenMemory.Length < _pieceBytes / 8 * 7)
                 continue;
-            yield return entries.Written;
+            yield return entries.WrittenMemory;
             entries.Clear();
         }
-        entries.WriteRecord(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
-        yield return entries.Written;
-        ClusterTime? clock = hasLeaseTimes ? ClusterClockRecord.Read(view).Reading.Time : null;
-        foreach (ReadOnlyMemory<byte> table in LeaseAndRecordTables.EncodeLeases(LeaseAndRecordTables.ListerFor(view), clock).Concat(
+        entries.WriteRecord(KeyRange.ToUtf8(BackupState.RecordName), BackupState.Read(view).Encode());
+        yield return entries.WrittenMemory;
+        ClusterTime? clusterTime = hasLeaseTimes ? ClusterClockRecord.Read(view).Reading.Time : null;
+        foreach (ReadOnlyMemory<byte> table in LeaseAndRecordTables.EncodeLeases(LeaseAndRecordTables.ListerFor(view), clusterTime).Concat(
             LeaseAndRecordTables.EncodeRecords(LeaseAndRecordTables.ListerFor(view))))
             yield return table;
         entries.Clear();
         entries.WriteEnd(revision);
-        yield return entries.Written;
+        yield return entries.WrittenMemory;
     }
 
     // Skips the bytes that are already applied, and splits the rest into commands that fit a request.
-    private IEnumerable<EncodedLoadCommand> Split(IEnumerable<ReadOnlyMemory<byte>> chunks, RestorePosition start, RestoreReporter reporter)
+    private IEnumerable<EncodedLoadCommand> SplitIntoCommands(
+        IEnumerable<ReadOnlyMemory<byte>> chunks, RestorePosition startPosition, RestoreReporter reporter)
     {
-        byte[] source = start.EncodeSource();
+        byte[] source = startPosition.EncodeSource();
         long offset = 0;
         foreach (ReadOnlyMemory<byte> chunk in chunks)
         {
-            for (int at = (int)Math.Clamp(start.Offset - offset, 0, chunk.Length); at < chunk.Length; at += _pieceBytes)
+            for (int chunkOffset = (int)Math.Clamp(startPosition.Offset - offset, 0, chunk.Length); chunkOffset < chunk.Length; chunkOffset +=
+                _pieceBytes)
             {
-                ReadOnlyMemory<byte> bytes = chunk.Slice(at, Math.Min(_pieceBytes, chunk.Length - at));
+                ReadOnlyMemory<byte> bytes = chunk.Slice(chunkOffset, Math.Min(_pieceBytes, chunk.Length - chunkOffset));
                 yield return new EncodedLoadCommand(
-                    source, offset + at, bytes.Length, CommandCodec.Write(new LoadBackupCommand(source, offset + at, bytes)));
+                    source, offset + chunkOffset, bytes.Length, CommandCodec.Write(new LoadBackupCommand(source, offset + chunkOffset, bytes)));
             }
             offset += chunk.Length;
             reporter.ReportProgress(() => $"has sent {FindingFormatter.FormatSize(offset)} of the restored state to the cluster");
@@ -227,12 +230,12 @@ internal sealed class BootstrapRestore(
     }
 
     // The store rejects all pieces after a missing one. So after a retry, confirm every piece in flight before sending another.
-    private async Task ConfirmAsync(Queue<(EncodedLoadCommand, Task)> inFlight, int inFlightMax)
+    private async Task ConfirmProposalsAsync(Queue<(EncodedLoadCommand, Task)> inFlightProposals, int inFlightMax)
     {
-        while (inFlight.Count > inFlightMax)
+        while (inFlightProposals.Count > inFlightMax)
         {
-            (EncodedLoadCommand piece, Task proposal) = inFlight.Dequeue();
-            await _threads.Wait(proposal);
+            (EncodedLoadCommand piece, Task proposalTask) = inFlightProposals.Dequeue();
+            await _jobRunner.Wait(proposalTask);
             if (CheckApplied(piece))
                 continue;
             await RetryAsync(piece).InPlace();
@@ -247,7 +250,7 @@ internal sealed class BootstrapRestore(
         {
             try
             {
-                await _threads.Wait(node.ProposeAsync(piece.Command, cancellationToken));
+                await _jobRunner.Wait(node.ProposeAsync(piece.Command, cancellationToken));
             }
             catch (RaftKvException noSpace) when (noSpace.Error == RaftKvError.NoSpace)
             {
@@ -255,7 +258,7 @@ internal sealed class BootstrapRestore(
             }
             catch (RaftKvException) when (node.Status.StopReason is null)
             {
-                await _threads.Pause(PollInterval, cancellationToken);
+                await _jobRunner.Pause(PollInterval, cancellationToken);
                 continue;
             }
             if (!CheckApplied(piece))
@@ -263,7 +266,7 @@ internal sealed class BootstrapRestore(
         }
     }
 
-    private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress) => !IsPending(out progress)
+    private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress) => !IsRestorePending(out progress)
         || (progress?.Offset >= piece.Offset + piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
 
     // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
@@ -277,9 +280,9 @@ internal sealed class BootstrapRestore(
             WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }
 
-    private void LogStep(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
+    private void LogStep(string step) => BackupLog.Restoring(StoreLog.CreateLogger(options), node.Status.NodeId, step);
 
-    private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.Of(options), node.Status.NodeId, warning);
+    private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.CreateLogger(options), node.Status.NodeId, warning);
 
     // An encoded LoadBackupCommand, and its place in the stream.
     private sealed record EncodedLoadCommand(ReadOnlyMemory<byte> Source, long Offset, int Length, ReadOnlyMemory<byte> Command);

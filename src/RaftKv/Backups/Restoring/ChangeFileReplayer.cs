@@ -6,9 +6,9 @@ namespace RaftKv.Backups;
 
 /// <summary>Applies change files to a store that was copied from a full backup, up to a given revision.</summary>
 /// <param name="store">The store being restored.</param>
-/// <param name="revision">The last revision to apply.</param>
+/// <param name="targetRevision">The last revision to apply.</param>
 /// <param name="keepsHistory">If false, the history is compacted during the replay, so that the store holds only current values.</param>
-internal sealed class ChangeFileReplayer(MvccStore store, long revision, bool keepsHistory) : IDisposable
+internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, bool keepsHistory) : IDisposable
 {
     private const int BatchBytesMax = 8 << 20;
 
@@ -16,7 +16,7 @@ internal sealed class ChangeFileReplayer(MvccStore store, long revision, bool ke
     private readonly long _fullBackupRevision = store.Revision;
     private MvccWriteTransaction _batch = store.BeginWrite();
     private long _batchBytes;
-    private int _batchVersions;
+    private int _batchVersionCount;
 
     /// <summary>Describes facts that the files lack for the restored revision, or is null.</summary>
     public string? Warning { get; private set; }
@@ -24,73 +24,73 @@ internal sealed class ChangeFileReplayer(MvccStore store, long revision, bool ke
     /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
     public void Apply(BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        PartialChangeFileReplayer? partial = file.Revision <= revision
+        PartialChangeFileReplayer? partialReplayer = file.Revision <= targetRevision
             ? null
-            : new PartialChangeFileReplayer(file, revision, Math.Max(file.FromRevision, _fullBackupRevision));
-        bool hasEnded = false;
+            : new PartialChangeFileReplayer(file, targetRevision, Math.Max(file.FromRevision, _fullBackupRevision));
+        bool hasEndEntry = false;
         foreach (BackupEntry entry in ChangeFileParser.Read(content))
         {
-            hasEnded = entry.Kind == BackupEntryKind.End && entry.Revision == file.Revision;
-            if (entry.Kind == BackupEntryKind.Version && entry.Revision > _fullBackupRevision && entry.Revision <= revision)
-                Load(entry);
-            if (partial is null)
+            hasEndEntry = entry.Kind == BackupEntryKind.End && entry.Revision == file.Revision;
+            if (entry.Kind == BackupEntryKind.Version && entry.Revision > _fullBackupRevision && entry.Revision <= targetRevision)
+                LoadVersion(entry);
+            if (partialReplayer is null)
                 ApplyTableEntry(entry);
             else
-                partial.ProcessEntry(_batch, entry);
+                partialReplayer.ProcessEntry(_batch, entry);
             if ((_batchBytes += entry.Key.Length + entry.Value.Length + 64) > BatchBytesMax)
-                Commit();
+                CommitBatch();
         }
-        if (!hasEnded)
+        if (!hasEndEntry)
             throw new InvalidDataException("the change file is truncated");
-        if (partial is not null)
-            Warning = partial.Complete(_batch) ?? Warning;
+        if (partialReplayer is not null)
+            Warning = partialReplayer.Complete(_batch) ?? Warning;
     }
 
     /// <summary>Makes the state durable.</summary>
     /// <param name="previousState">The old cluster's backup history and key ID.</param>
     public void Complete(BackupState previousState)
     {
-        if (revision > _batch.Revision)
-            _batch.SkipRevisions(revision - _batch.Revision);
+        if (targetRevision > _batch.Revision)
+            _batch.SkipRevisions(targetRevision - _batch.Revision);
         RestoredStateCleaner.SetHistory(_batch, previousState);
-        Commit();
+        CommitBatch();
         _batch.Dispose();
         store.Checkpoint();
     }
 
     public void Dispose() => _batch.Dispose();
 
-    private void Load(in BackupEntry version)
+    private void LoadVersion(in BackupEntry version)
     {
         if (version.Revision < _batch.Revision)
             throw new InvalidDataException($"its revisions are out of order: revision {version.Revision} follows revision {_batch.Revision}");
         _batch.Load(version.ToVersion());
-        _batchVersions++;
+        _batchVersionCount++;
     }
 
     // Journal entries are loaded as ordinary records here. The record table that follows them clears them.
     private void ApplyTableEntry(in BackupEntry entry)
     {
         if (entry.Kind == BackupEntryKind.LeaseTableStart)
-            LeaseAndRecordTables.Clear(_batch, BlobNames.LeasePrefix);
+            LeaseAndRecordTables.ClearTable(_batch, BlobNames.LeasePrefix);
         else if (entry.Kind == BackupEntryKind.RecordTableStart)
-            LeaseAndRecordTables.Clear(_batch, BlobNames.Record([]));
+            LeaseAndRecordTables.ClearTable(_batch, BlobNames.Record([]));
         else if (entry.Kind == BackupEntryKind.Lease)
-            LeaseAndRecordTables.PutLease(_batch, entry.Lease, entry.TimeToLive, entry.RemainingMillis);
+            LeaseAndRecordTables.PutLease(_batch, entry.LeaseId, entry.TimeToLiveMillis, entry.RemainingMillis);
         else if (entry.Kind == BackupEntryKind.Record)
             LeaseAndRecordTables.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
     }
 
-    private void Commit()
+    private void CommitBatch()
     {
         // Do not compact the newest revision, because the next batch may add more changes to it.
         if (!keepsHistory)
             _batch.Compact(_batch.Revision - 1);
         _batch.Commit(store.Applied);
-        if (_batchVersions > 0)
-            store.Tidy(_batchVersions);
+        if (_batchVersionCount > 0)
+            store.Tidy(_batchVersionCount);
         if (store.CheckpointDue)
             store.Checkpoint();
-        (_batch, _batchBytes, _batchVersions) = (store.BeginWrite(), 0, 0);
+        (_batch, _batchBytes, _batchVersionCount) = (store.BeginWrite(), 0, 0);
     }
 }

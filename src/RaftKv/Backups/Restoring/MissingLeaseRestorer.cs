@@ -12,51 +12,54 @@ internal sealed class MissingLeaseRestorer
     private const long LockLeaseMillis = 10_000;
     private const int ListedIdsMax = 100;
 
-    private readonly SortedSet<long> _missing = [];
-    private readonly HashSet<long> _contenderLeases = [];
+    private readonly SortedSet<long> _missingLeaseIds = [];
+    private readonly HashSet<long> _contenderLeaseIds = [];
 
     /// <summary>Notes the lease of a key version that was just loaded.</summary>
     public void RecordVersion(MvccWriteTransaction batch, in BackupEntry version)
     {
-        if (batch.GetBlob(BlobNames.Lease(version.Lease)) is not null)
+        if (batch.GetBlob(BlobNames.Lease(version.LeaseId)) is not null)
             return;
-        _missing.Add(version.Lease);
-        if (LockKeyMatcher.Matches(version.Key.Span, version.Lease))
-            _contenderLeases.Add(version.Lease);
+        _missingLeaseIds.Add(version.LeaseId);
+        if (LockKeyMatcher.Matches(version.Key.Span, version.LeaseId))
+            _contenderLeaseIds.Add(version.LeaseId);
     }
 
     /// <summary>Uses a time to live from a file without a journal. If an ID was granted several times, the longest time applies.</summary>
-    public void RecordLease(MvccWriteTransaction batch, long id, long timeToLive)
+    public void RecordLease(MvccWriteTransaction batch, long leaseId, long timeToLive)
     {
-        if (batch.GetBlob(BlobNames.Lease(id)) is { } blob ? LeaseRecord.Decode(blob).TimeToLive < timeToLive : _missing.Contains(id))
-            LeaseAndRecordTables.PutLease(batch, id, timeToLive);
+        if (batch.GetBlob(BlobNames.Lease(leaseId)) is { } blob
+            ? LeaseRecord.Decode(blob).TimeToLiveMillis < timeToLive
+            : _missingLeaseIds.Contains(leaseId))
+            LeaseAndRecordTables.PutLease(batch, leaseId, timeToLive);
     }
 
     /// <summary>Keeps the keys of the leases whose time to live is still unknown. Returns a warning if there are any.</summary>
     public string? Complete(MvccWriteTransaction batch)
     {
-        List<long> nonExpiring = [];
-        foreach (long id in _missing.Where(id => batch.GetBlob(BlobNames.Lease(id)) is null))
+        List<long> nonExpiringLeaseIds = [];
+        foreach (long leaseId in _missingLeaseIds.Where(leaseId => batch.GetBlob(BlobNames.Lease(leaseId)) is null))
         {
-            if (batch.KeysOfLease(id, default, bytesMax: 1).Count == 0)
+            if (batch.KeysOfLease(leaseId, default, bytesMax: 1).Count == 0)
                 continue;
             // A hold must expire, because its holder belongs to the old cluster and will never release it.
-            bool isLockLease = IsLockOrClaimLease(batch, id);
-            LeaseAndRecordTables.PutLease(batch, id, isLockLease ? LockLeaseMillis : (long)StoreRequestValidator.TimeToLiveMax.TotalMilliseconds);
+            bool isLockLease = IsLockOrClaimLease(batch, leaseId);
+            LeaseAndRecordTables.PutLease(
+                batch, leaseId, isLockLease ? LockLeaseMillis : (long)StoreRequestValidator.TimeToLiveMax.TotalMilliseconds);
             if (!isLockLease)
-                nonExpiring.Add(id);
+                nonExpiringLeaseIds.Add(leaseId);
         }
-        return nonExpiring.Count == 0
+        return nonExpiringLeaseIds.Count == 0
             ? null
-            : $"The backup lacks the time to live of {nonExpiring.Count} of the leases, so their keys were restored and will not expire. "
+            : $"The backup lacks the time to live of {nonExpiringLeaseIds.Count} of the leases, so their keys were restored and will not expire. "
                 + "Put those keys again with a time to live, or revoke the leases. They have the maximum time to live, and these hexadecimal IDs: "
-                + $"{string.Join(", ", nonExpiring.Take(ListedIdsMax).Select(static id => $"{id:x}"))}"
-                + $"{(nonExpiring.Count > ListedIdsMax ? " and others" : "")}.";
+                + $"{string.Join(", ", nonExpiringLeaseIds.Take(ListedIdsMax).Select(static leaseId => $"{leaseId:x}"))}"
+                + $"{(nonExpiringLeaseIds.Count > ListedIdsMax ? " and others" : "")}.";
     }
 
     // In earlier releases, the claim of a queue item is an empty key, which inherits the lease of its consumer's key in the wait queue.
-    private bool IsLockOrClaimLease(MvccWriteTransaction batch, long id) => batch.KeysOfLease(id, default, int.MaxValue).All(
-        key => LockKeyMatcher.Matches(key.Span, id)
+    private bool IsLockOrClaimLease(MvccWriteTransaction batch, long leaseId) => batch.KeysOfLease(leaseId, default, int.MaxValue).All(
+        key => LockKeyMatcher.Matches(key.Span, leaseId)
         || (batch.Get(key.Span) is { Value: var value }
-            && (QueueConsumerKeyMatcher.Matches(key.Span, value.Span) || (value.IsEmpty && _contenderLeases.Contains(id)))));
+            && (QueueConsumerKeyMatcher.Matches(key.Span, value.Span) || (value.IsEmpty && _contenderLeaseIds.Contains(leaseId)))));
 }

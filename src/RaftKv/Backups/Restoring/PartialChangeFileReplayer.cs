@@ -11,11 +11,11 @@ namespace RaftKv.Backups;
 /// show only its final state. A transient value that was already overwritten is saved as empty.
 /// </summary>
 /// <param name="file">The change file.</param>
-/// <param name="revision">The revision to restore.</param>
+/// <param name="targetRevision">The revision to restore.</param>
 /// <param name="exactRevision">The revision up to which earlier files provided the exact state.</param>
-internal sealed class PartialChangeFileReplayer(BackupFileName file, long revision, long exactRevision)
+internal sealed class PartialChangeFileReplayer(BackupFileName file, long targetRevision, long exactRevision)
 {
-    private readonly MissingLeaseRestorer _leases = new();
+    private readonly MissingLeaseRestorer _leaseRestorer = new();
     private readonly List<TransientValues> _transientRules = [];
 
     // Keys whose value may be lost: it is empty at the target revision and was overwritten later. Maps the key, in hex, to its mod revision.
@@ -30,19 +30,19 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long revisi
     {
         switch (entry.Kind)
         {
-            case BackupEntryKind.Version when entry.Revision > revision:
-                if (batch.Get(entry.Key.Span) is { Value.IsEmpty: true } found && found.ModRevision > exactRevision)
-                    _possiblyLostValues[Convert.ToHexString(entry.Key.Span)] = found.ModRevision;
+            case BackupEntryKind.Version when entry.Revision > targetRevision:
+                if (batch.Get(entry.Key.Span) is { Value.IsEmpty: true } storedPair && storedPair.ModRevision > exactRevision)
+                    _possiblyLostValues[Convert.ToHexString(entry.Key.Span)] = storedPair.ModRevision;
                 break;
-            case BackupEntryKind.Version when entry.Lease != 0 && entry.Revision > exactRevision:
-                _leases.RecordVersion(batch, entry);
+            case BackupEntryKind.Version when entry.LeaseId != 0 && entry.Revision > exactRevision:
+                _leaseRestorer.RecordVersion(batch, entry);
                 break;
-            case BackupEntryKind.LeaseTableStart when !_hasJournal && revision > exactRevision:
+            case BackupEntryKind.LeaseTableStart when !_hasJournal && targetRevision > exactRevision:
                 // Without a journal, it is unknown which leases were renewed before the target revision, so renew them all.
                 LeaseAndRecordTables.RenewLeases(batch);
                 break;
-            case BackupEntryKind.Lease when !_hasJournal && revision > exactRevision:
-                _leases.RecordLease(batch, entry.Lease, entry.TimeToLive);
+            case BackupEntryKind.Lease when !_hasJournal && targetRevision > exactRevision:
+                _leaseRestorer.RecordLease(batch, entry.LeaseId, entry.TimeToLiveMillis);
                 break;
             case BackupEntryKind.RecordTableStart:
                 _isInRecordTable = true;
@@ -52,7 +52,7 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long revisi
                 break;
             case BackupEntryKind.Record:
                 _hasJournal = true;
-                if (JournalEntryCodec.Read(entry) is { } change && change.Revision <= revision)
+                if (JournalEntryCodec.Read(entry) is { } change && change.Revision <= targetRevision)
                     Apply(batch, change);
                 break;
             default:
@@ -64,14 +64,14 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long revisi
     /// <exception cref="RaftKvException">The file does not hold the exact state.</exception>
     public string? Complete(MvccWriteTransaction batch)
     {
-        if (_isInRecordTable && !_hasJournal && revision > exactRevision && (_recordsDiffer || _matchingRecordCount != CountRecords(batch)))
+        if (_isInRecordTable && !_hasJournal && targetRevision > exactRevision && (_recordsDiffer || _matchingRecordCount != CountRecords(batch)))
             throw InexactStateError("users or other records changed, and the file does not say at which revision");
         _transientRules.AddRange(TransientValueRuleRecords.Read(batch));
         batch.BeginCommand();
         foreach (byte[] key in _possiblyLostValues.Keys.Select(Convert.FromHexString).Where(
             key => DroppedValueDetector.MayBeDropped(_transientRules, key)))
         {
-            if (key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeyLayout.RootPrefix)))
+            if (key.AsSpan().StartsWith(KeyRange.ToUtf8(ObjectKeyLayout.RootPrefix)))
             {
                 throw InexactStateError(
                     $"'{Encoding.UTF8.GetString(key)}' was written by a member without the setting Backup, and its value is lost");
@@ -79,7 +79,7 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long revisi
             // The value is lost, so delete the key. For a cache, a missing entry is correct, but an empty value would be wrong.
             batch.DeleteRange(key);
         }
-        return _leases.Complete(batch);
+        return _leaseRestorer.Complete(batch);
     }
 
     // RaftKv's own records are ignored, because they are derived from the keys or rewritten on demand.
@@ -110,13 +110,13 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long revisi
         else if (change.Kind == MetadataChangeKind.RecordDeleted)
             batch.DeleteBlob(BlobNames.Record(change.Name));
         else if (change.Kind == MetadataChangeKind.LeaseGranted)
-            LeaseAndRecordTables.PutLease(batch, change.Lease, change.TimeToLive);
+            LeaseAndRecordTables.PutLease(batch, change.LeaseId, change.TimeToLiveMillis);
         else if (change.Kind == MetadataChangeKind.LeaseEnded)
-            batch.DeleteBlob(BlobNames.Lease(change.Lease));
+            batch.DeleteBlob(BlobNames.Lease(change.LeaseId));
         else if (Convert.ToHexString(change.Name) is var key && _possiblyLostValues.GetValueOrDefault(key) == change.Revision)
             _possiblyLostValues.Remove(key);
     }
 
     private RaftKvException InexactStateError(string reason) => BackupCatalog.RestoreError(
-        $"Revision {revision} cannot be restored exactly from {file}: {reason}. Restore revision {exactRevision} or {file.Revision} instead.");
+        $"Revision {targetRevision} cannot be restored exactly from {file}: {reason}. Restore revision {exactRevision} or {file.Revision} instead.");
 }

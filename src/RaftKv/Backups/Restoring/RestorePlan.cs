@@ -17,18 +17,19 @@ internal sealed record RestorePlan(BackupHistory History, BackupFileName LastCha
     public string? Warning { get; init; }
 
     /// <summary>The full backups that the restore can start from, newest first. Each produces the same state.</summary>
-    public IEnumerable<BackupFileName> FullBackups => History.FullBackupsBefore(LastChangeFile).Where(full => full.Revision <= Revision);
+    public IEnumerable<BackupFileName> FullBackups => History.FullBackupsBefore(LastChangeFile).Where(fullBackup => fullBackup.Revision <= Revision);
 
     /// <summary>Describes the newest state that can be restored without the given files, for an error message.</summary>
-    public string DescribeFallback(IReadOnlyCollection<BackupFileName> unusable)
+    public string DescribeFallback(IReadOnlyCollection<BackupFileName> unusableFiles)
     {
-        if (Predecessors.Prepend(History.Without(unusable)).Select(LastRestorableFile)
-            .FirstOrDefault(static file => file is not null) is not { } last)
+        if (Predecessors.Prepend(History.Without(unusableFiles)).Select(LastRestorableFile)
+            .FirstOrDefault(static file => file is not null) is not { } fallbackFile)
             return "No earlier state can be restored.";
-        string hint = last.History == History.Id
+        string hint = fallbackFile.HistoryId == History.Id
             ? ""
-            : $" To restore it, name the earlier history {BackupFileName.Describe(last.History)} (--history, or Restore:History).";
-        return $"The last state that can be restored is revision {last.Revision} of {BackupFileName.Describe(last.Time)}.{hint}";
+            : $" To restore it, name the earlier history {BackupFileName.Describe(fallbackFile.HistoryId)} (--history, or Restore:History).";
+        return $"The last state that can be restored is revision {fallbackFile.Revision} of "
+            + $"{BackupFileName.Describe(fallbackFile.CapturedAt)}.{hint}";
 
         BackupFileName? LastRestorableFile(BackupHistory history) =>
             history.RestorableFiles().LastOrDefault(entry => history.Id != History.Id || entry.Changes.Revision <= Revision).Changes;

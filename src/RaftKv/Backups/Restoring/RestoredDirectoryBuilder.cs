@@ -12,9 +12,9 @@ internal static class RestoredDirectoryBuilder
 {
     /// <summary>Creates the directory. If the restore fails, a directory that was absent or empty is returned to that state.</summary>
     /// <param name="options">The options that the member will be opened with.</param>
-    /// <param name="restore">Writes the store into the given directory, and returns the open store.</param>
+    /// <param name="restoreStore">Writes the store into the given directory, and returns the open store.</param>
     /// <returns>The member's initial revision.</returns>
-    public static long Create(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restore)
+    public static long Create(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restoreStore)
     {
         DirectoryInfo? root = options.Storage is null && !string.IsNullOrWhiteSpace(options.DataDirectory) ? new(options.DataDirectory) : null;
         List<DirectoryInfo> newFolders = [];
@@ -27,7 +27,7 @@ internal static class RestoredDirectoryBuilder
             {
                 // ClusterRecovery.Found has checked that the directory holds no data, so it is safe to clean it up after a failure from here on.
                 hasFailed = true;
-                using MvccStore store = restore(directory);
+                using MvccStore store = restoreStore(directory);
                 (revision, hasFailed) = (store.Revision, false);
                 return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
             });
@@ -35,7 +35,7 @@ internal static class RestoredDirectoryBuilder
         }
         catch (Exception failure) when (hasFailed && root is not null)
         {
-            Remove(root, newFolders, failure);
+            RemovePartialRestore(root, newFolders, failure);
             throw;
         }
     }
@@ -57,7 +57,7 @@ internal static class RestoredDirectoryBuilder
                     batch.Compact(batch.Revision);
                 }
                 if (options.Members.Count <= 1 && (skippedRevisions > 0 || options.Peers is not null || options.PeerSource is not null))
-                    LeaseAndRecordTables.PutRecord(batch, KeyRange.Bytes(HistoryLimitPolicy.RestoredRecordName), []);
+                    LeaseAndRecordTables.PutRecord(batch, KeyRange.ToUtf8(HistoryLimitPolicy.RestoredRecordName), []);
                 batch.Commit(store.Applied);
             }
             store.Checkpoint();
@@ -72,7 +72,7 @@ internal static class RestoredDirectoryBuilder
 
     // Deletes only what a restore creates. The bootstrap marker is deleted after the data, because it stops a member from starting in a partial
     // directory.
-    private static void Remove(DirectoryInfo root, List<DirectoryInfo> newFolders, Exception failure)
+    private static void RemovePartialRestore(DirectoryInfo root, List<DirectoryInfo> newFolders, Exception failure)
     {
         try
         {

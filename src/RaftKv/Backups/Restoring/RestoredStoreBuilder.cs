@@ -9,8 +9,8 @@ namespace RaftKv.Backups;
 /// <param name="reader">Reads the backup files.</param>
 /// <param name="plan">The files to restore.</param>
 /// <param name="options">The options for opening the store.</param>
-/// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
-internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan, MvccOptions options, Action<long, long>? progress)
+/// <param name="reportProgress">Receives the number of files processed and the total number. May be null.</param>
+internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan, MvccOptions options, Action<long, long>? reportProgress)
 {
     /// <summary>Describes facts that the files lack and an erasure that the restore undoes, or is null.</summary>
     public string? Warning { get; private set; }
@@ -21,22 +21,24 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     /// </exception>
     public MvccStore Build(IStorageDirectory directory, bool keepsHistory)
     {
-        IReadOnlyList<BackupFileName> changes = plan.History.ChangeFilesBetween(CopyUsableFullBackup(directory), plan.LastChangeFile);
+        IReadOnlyList<BackupFileName> changeFiles = plan.History.ChangeFilesBetween(CopyUsableFullBackup(directory), plan.LastChangeFile);
         MvccStore store = MvccStore.Open(directory, options);
         try
         {
-            using ChangeFileReplayer replay = new(store, plan.Revision, keepsHistory);
-            foreach ((int done, (BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)) in reader.ReadAll(changes).Index())
+            using ChangeFileReplayer replayer = new(store, plan.Revision, keepsHistory);
+            foreach ((int fileIndex, (BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)) in reader.ReadAll(changeFiles).Index())
             {
-                progress?.Invoke(done + 1, changes.Count + 1);
-                Apply(replay, file, WithProgress(
-                    content, size => $"has applied {done} of {changes.Count} change files, and has read {size} of {file}"));
+                reportProgress?.Invoke(fileIndex + 1, changeFiles.Count + 1);
+                ApplyChangeFile(replayer, file, WithProgress(
+                    content, size => $"has applied {fileIndex} of {changeFiles.Count} change files, and has read {size} of {file}"));
             }
-            replay.Complete(new BackupState { HistoryId = plan.History.Id, KeyId = reader.LastKeyId });
-            Warning = UndoneErasureDetector.Describe(reader, plan) is { } erasure ? $"{replay.Warning} {erasure}".TrimStart() : replay.Warning;
+            replayer.Complete(new BackupState { HistoryId = plan.History.Id, KeyId = reader.LastKeyId });
+            Warning = UndoneErasureDetector.BuildWarning(reader, plan) is { } erasureWarning
+                ? $"{replayer.Warning} {erasureWarning}".TrimStart()
+                : replayer.Warning;
             if (Warning is not null)
                 reader.Reporter?.Warn(Warning);
-            progress?.Invoke(changes.Count + 1, changes.Count + 1);
+            reportProgress?.Invoke(changeFiles.Count + 1, changeFiles.Count + 1);
             return store;
         }
         catch
@@ -49,11 +51,11 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     /// <summary>Whether an exception indicates an unusable backup file, as opposed to a failure of the local disk.</summary>
     public static bool IsBadFileError(Exception error) => error is InvalidDataException or StorageCorruptException or FileNotFoundException;
 
-    private void Apply(ChangeFileReplayer replay, BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
+    private void ApplyChangeFile(ChangeFileReplayer replayer, BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         try
         {
-            replay.Apply(file, content);
+            replayer.Apply(file, content);
         }
         catch (Exception e) when (IsBadFileError(e))
         {
@@ -64,37 +66,38 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     // If a full backup is unusable, falls back to an older one. That produces the same state with more changes to replay.
     private BackupFileName CopyUsableFullBackup(IStorageDirectory directory)
     {
-        List<BackupFileName> unusable = [];
+        List<BackupFileName> unusableFiles = [];
         Exception? firstError = null;
-        foreach (BackupFileName full in plan.FullBackups)
+        foreach (BackupFileName fullBackup in plan.FullBackups)
         {
             try
             {
-                Copy(full, directory);
+                CopyFullBackup(fullBackup, directory);
                 if (firstError is not null)
                 {
                     reader.Reporter?.Warn(
-                        $"The restore skipped {string.Join(", ", unusable)} as unusable: {firstError.Message.TrimEnd('.')}. It starts from "
-                        + $"the older full backup {full}, which leads to the same state. Run 'raftkv snapshot status' to check the other files.");
+                        $"The restore skipped {string.Join(", ", unusableFiles)} as unusable: {firstError.Message.TrimEnd('.')}. It starts from "
+                        + $"the older full backup {fullBackup}, which leads to the same state. "
+                        + "Run 'raftkv snapshot status' to check the other files.");
                 }
-                return full;
+                return fullBackup;
             }
             catch (Exception e) when (IsBadFileError(e))
             {
-                unusable.Add(full);
+                unusableFiles.Add(fullBackup);
                 firstError ??= e;
             }
         }
-        throw UnusableFileError(unusable, firstError!);
+        throw UnusableFileError(unusableFiles, firstError!);
     }
 
-    private void Copy(BackupFileName full, IStorageDirectory directory)
+    private void CopyFullBackup(BackupFileName fullBackup, IStorageDirectory directory)
     {
-        progress?.Invoke(0, 1);
-        using StoreImporter copy = new(directory);
-        foreach (ReadOnlyMemory<byte> piece in WithProgress(reader.Read(full), size => $"has read {size} of the full backup {full}"))
-            copy.Write(piece.Span);
-        copy.Verify().Complete();
+        reportProgress?.Invoke(0, 1);
+        using StoreImporter importer = new(directory);
+        foreach (ReadOnlyMemory<byte> piece in WithProgress(reader.Read(fullBackup), size => $"has read {size} of the full backup {fullBackup}"))
+            importer.Write(piece.Span);
+        importer.Verify().Complete();
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> WithProgress(IEnumerable<ReadOnlyMemory<byte>> content, Func<string, string> describe)

@@ -4,7 +4,7 @@ namespace RaftKv.Backups;
 /// Checks that the files needed to restore the newest state are readable and not truncated. It checks a few at a time, concurrently with backups.
 /// Each file was verified when it was written, so only its end is read. A stream that cannot seek is read completely, within a byte budget.
 /// </summary>
-internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time)
+internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob> createJob, TimeProvider timeProvider)
 {
     // About 2 GiB a day with the default interval.
     private const double BytesPerInterval = 256 * 1024;
@@ -15,7 +15,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     private readonly Queue<BackupFileName> _uncheckedFiles = new();
     private volatile BackupJob? _job;
     private BackupFileName? _fullBackup;
-    private (BackupFileName File, Exception Cause)? _failed;
+    private (BackupFileName File, Exception Cause)? _failedCheck;
     private (BackupFileName File, int Attempts)? _fileToRetry;
     private bool _isResultWanted;
     private long _bytesRead;
@@ -33,12 +33,12 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     /// Queues the files to check, unless files from the previous call remain. The next job always opens the full backup, because lifecycle rules
     /// archive the oldest and largest files first.
     /// </summary>
-    public void Enqueue(BackupFileName full, IEnumerable<BackupFileName> changes)
+    public void Enqueue(BackupFileName fullBackup, IEnumerable<BackupFileName> changeFiles)
     {
-        _fullBackup = full;
+        _fullBackup = fullBackup;
         if (_uncheckedFiles.Count > 0)
             return;
-        foreach (BackupFileName file in changes.Prepend(full))
+        foreach (BackupFileName file in changeFiles.Prepend(fullBackup))
             _uncheckedFiles.Enqueue(file);
     }
 
@@ -56,33 +56,33 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
             return null;
         _job = null;
         if (_bytesRead > 0)
-            _cooldown = (time.GetTimestamp(), _bytesRead / BytesPerInterval);
-        int attempts = 1 + (_fileToRetry?.Attempts ?? 0);
+            _cooldown = (timeProvider.GetTimestamp(), _bytesRead / BytesPerInterval);
+        int attemptCount = 1 + (_fileToRetry?.Attempts ?? 0);
         _fileToRetry = null;
-        if (!_isResultWanted || _failed is not var (file, cause))
+        if (!_isResultWanted || _failedCheck is not var (file, cause))
             return null;
-        if (cause is InvalidDataException || attempts == AttemptsMax)
+        if (cause is InvalidDataException || attemptCount == AttemptsMax)
             return (file, cause.Message);
-        _fileToRetry = (file, attempts);
+        _fileToRetry = (file, attemptCount);
         return null;
     }
 
     /// <summary>Starts a job for a file that has failed, or else for the next files that the budget allows.</summary>
-    public void Start(int count)
+    public void Start(int fileCount)
     {
         if (_job is not null)
             return;
-        if (time.GetElapsedTime(_cooldown.Since) / settings.Interval < _cooldown.Intervals)
-            count = 0;
-        BackupFileName[] files = _fileToRetry is var (suspect, _)
-            ? [suspect]
-            : [.. Enumerable.Range(0, Math.Min(count, _uncheckedFiles.Count)).Select(_ => _uncheckedFiles.Dequeue())];
+        if (timeProvider.GetElapsedTime(_cooldown.Since) / settings.Interval < _cooldown.Intervals)
+            fileCount = 0;
+        BackupFileName[] files = _fileToRetry is var (suspectFile, _)
+            ? [suspectFile]
+            : [.. Enumerable.Range(0, Math.Min(fileCount, _uncheckedFiles.Count)).Select(_ => _uncheckedFiles.Dequeue())];
         BackupFileName? openOnlyFile = _fileToRetry is not null || files.Contains(_fullBackup) ? null : _fullBackup;
         _fullBackup = null;
         if (files.Length == 0 && openOnlyFile is null)
             return;
-        BackupJob job = newJob();
-        (_failed, _bytesRead, _isResultWanted) = (null, 0, true);
+        BackupJob job = createJob();
+        (_failedCheck, _bytesRead, _isResultWanted) = (null, 0, true);
         job.Start(() => RunAsync(job, openOnlyFile is null ? files : [openOnlyFile, .. files], openOnlyFile));
         _job = job;
     }
@@ -105,7 +105,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
             }
             catch (Exception e) when (!job.IsCancelled)
             {
-                _failed = (name, e);
+                _failedCheck = (name, e);
                 return;
             }
         }

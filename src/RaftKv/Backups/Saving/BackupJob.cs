@@ -17,15 +17,15 @@ internal sealed class BackupJob
     private readonly StoreReader _reader;
     private readonly IBackupTarget _target;
     private readonly BackupKeyRing _keys;
-    private readonly BlockingJobRunner _threads;
+    private readonly BlockingJobRunner _jobRunner;
     private readonly WorkThrottle _throttle;
-    private readonly long _start;
+    private readonly long _startTimestamp;
     private (MvccStore Store, IDisposable View)? _openView;
 
-    public BackupJob(IBackupTarget target, BackupKeyRing keys, StoreReader reader, BlockingJobRunner threads)
+    public BackupJob(IBackupTarget target, BackupKeyRing keys, StoreReader reader, BlockingJobRunner jobRunner)
     {
-        (_target, _keys, _reader, _threads, _start) = (target, keys, reader, threads, threads.Time.GetTimestamp());
-        _throttle = new WorkThrottle(threads.Time, length => threads.Sleep(length, _cancellation.Token), threads.Scheduler.ProcessorCount);
+        (_target, _keys, _reader, _jobRunner, _startTimestamp) = (target, keys, reader, jobRunner, jobRunner.Clock.GetTimestamp());
+        _throttle = new WorkThrottle(jobRunner.Clock, length => jobRunner.Sleep(length, _cancellation.Token), jobRunner.Scheduler.ProcessorCount);
     }
 
     /// <summary>Completes when the work has finished. Null until <see cref="Start"/> is called.</summary>
@@ -36,14 +36,14 @@ internal sealed class BackupJob
 
     public bool IsCancelled => _cancellation.IsCancellationRequested;
 
-    public TimeSpan Elapsed => _threads.Time.GetElapsedTime(_start);
+    public TimeSpan Elapsed => _jobRunner.Clock.GetElapsedTime(_startTimestamp);
 
     /// <summary>The time since the job last made progress.</summary>
     public TimeSpan TimeSinceProgress => _throttle.TimeSinceProgress;
 
     /// <param name="work">The work.</param>
     /// <param name="expectedBytes">The approximate length of the file that the work writes, or 0 if it is unknown.</param>
-    public void Start(Func<Task> work, long expectedBytes = 0) => Completion = _threads.Run(async () =>
+    public void Start(Func<Task> work, long expectedBytes = 0) => Completion = _jobRunner.Run(async () =>
     {
         BackupTransferContext.Current = new BackupTransferContext(_throttle.RecordProgress, expectedBytes);
         try
@@ -108,14 +108,14 @@ internal sealed class BackupJob
         _cancellation.Token.ThrowIfCancellationRequested();
     }
 
-    public InPlaceAwait.Awaitable<IReadOnlyList<string>> List() => _threads.Wait(_target.ListAsync(_cancellation.Token), _cancellation.Token);
+    public InPlaceAwait.Awaitable<IReadOnlyList<string>> ListFiles() => _jobRunner.Wait(_target.ListAsync(_cancellation.Token), _cancellation.Token);
 
     /// <summary>Deletes a file. Returns why that failed, or null.</summary>
     public async Task<string?> TryDeleteAsync(string name)
     {
         try
         {
-            await _threads.Wait(_target.DeleteAsync(name, _cancellation.Token), _cancellation.Token);
+            await _jobRunner.Wait(_target.DeleteAsync(name, _cancellation.Token), _cancellation.Token);
             return null;
         }
         catch (Exception e) when (!IsCancelled)
@@ -129,7 +129,7 @@ internal sealed class BackupJob
     {
         try
         {
-            return await _threads.Wait(_target.OpenAsync(name, _cancellation.Token), _cancellation.Token);
+            return await _jobRunner.Wait(_target.OpenAsync(name, _cancellation.Token), _cancellation.Token);
         }
         catch (FileNotFoundException)
         {
@@ -157,9 +157,9 @@ internal sealed class BackupJob
     /// <param name="findDefect">Checks the source data before the view is released. Returns a description of the defect, or null.</param>
     public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
     {
-        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFileCodec.Write(name, Throttled(content), _keys).GetEnumerator())
+        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFileCodec.Write(name, WithThrottling(content), _keys).GetEnumerator())
         using (ChunkEnumeratorStream stream = new(frames))
-            await _threads.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
+            await _jobRunner.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
         string? defect = findDefect?.Invoke();
         CloseView();
         if (defect is not null)
@@ -177,9 +177,9 @@ internal sealed class BackupJob
     }
 
     /// <summary>Returns the verified content of an open file, at the pace of the job.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream bytes) => Throttled(BackupFileCodec.Read(name, bytes, _keys));
+    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream stream) => WithThrottling(BackupFileCodec.Read(name, stream, _keys));
 
-    private IEnumerable<ReadOnlyMemory<byte>> Throttled(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
+    private IEnumerable<ReadOnlyMemory<byte>> WithThrottling(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
     {
         ReportProgress();
         return piece;

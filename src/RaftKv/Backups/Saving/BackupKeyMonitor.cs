@@ -15,7 +15,7 @@ internal sealed class BackupKeyMonitor : IDisposable
     private readonly IRaftNode _node;
     private readonly BackupSettings _settings;
     private readonly ITimer? _timer;
-    private Task _check = Task.CompletedTask;
+    private Task _checkTask = Task.CompletedTask;
     private string? _lastLoggedMismatch;
 
     public BackupKeyMonitor(IRaftNode node, BackupSettings settings, BlockingJobRunner threads, Func<BackupState> readState)
@@ -26,7 +26,7 @@ internal sealed class BackupKeyMonitor : IDisposable
         TimeSpan period = settings.Interval > PeriodMin ? settings.Interval : PeriodMin;
         // Run the check on another thread, because reading the state may block on the disk, and a timer callback must not block.
         _timer = node.Time.CreateTimer(
-            _ => _check = _check.IsCompleted ? threads.Run(() => LogNewMismatch(readState())) : _check, null, period, period);
+            _ => _checkTask = _checkTask.IsCompleted ? threads.Run(() => LogNewMismatch(readState())) : _checkTask, null, period, period);
     }
 
     /// <summary>Describes the mismatch, or returns null. The leader reports its own problems as the failure of a backup.</summary>

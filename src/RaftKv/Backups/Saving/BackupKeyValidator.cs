@@ -13,7 +13,7 @@ internal static class BackupKeyValidator
     public static async Task<BackupState> SwitchToCurrentKeyAsync(BackupState state, BackupKeyRing keys, BackupJob job)
     {
         // Allow a new key if the target has no backups, so that backups can resume after a key was lost.
-        if (!keys.CanRead(state.KeyId) && (keys.IsEmpty || (await job.List()).Any(static name => BackupFileName.Parse(name) is not null)))
+        if (!keys.CanRead(state.KeyId) && (keys.IsEmpty || (await job.ListFiles()).Any(static name => BackupFileName.Parse(name) is not null)))
         {
             throw new IOException(
                 $"{DescribeMissingKey(state, keys)} Nothing is saved or deleted until the leader has that key as its key or previous key.");
@@ -28,13 +28,13 @@ internal static class BackupKeyValidator
             ? "The backups are not encrypted, because the leader has no backup encryption key or runs an earlier release."
             : null;
 
-    public static string DescribeChange(long from, long to) => (from, to) switch
+    public static string DescribeChange(long oldKeyId, long newKeyId) => (oldKeyId, newKeyId) switch
     {
-        (0, _) => $"the backups so far are not encrypted, and it encrypts them with key {BackupKey.Describe(to)}",
+        (0, _) => $"the backups so far are not encrypted, and it encrypts them with key {BackupKey.FormatId(newKeyId)}",
         (_, 0) => "only PreviousBackupEncryptionKey is set, so backups are no longer encrypted",
-        _ => $"the backup encryption key has changed from {BackupKey.Describe(from)} to {BackupKey.Describe(to)}",
+        _ => $"the backup encryption key has changed from {BackupKey.FormatId(oldKeyId)} to {BackupKey.FormatId(newKeyId)}",
     };
 
     private static string DescribeMissingKey(BackupState state, BackupKeyRing keys) =>
-        $"The cluster's backups are encrypted with {keys.DescribeMissing(state.KeyId)}.";
+        $"The cluster's backups are encrypted with {keys.DescribeMissingKey(state.KeyId)}.";
 }

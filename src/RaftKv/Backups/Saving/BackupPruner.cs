@@ -6,13 +6,13 @@ namespace RaftKv.Backups;
 /// Deletes the files that <see cref="BackupRetention"/> no longer needs, concurrently with the backup rounds. If the target refuses a deletion, the
 /// pruner continues with the older files, because a bucket's retention lock expires for those first. A refused deletion never fails a backup.
 /// </summary>
-internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time, NodeId self)
+internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> createJob, TimeProvider timeProvider, NodeId self)
 {
     private volatile BackupJob? _job;
     private volatile string? _failure;
 
     // Start with a pass, because an earlier leader may have stopped in the middle of one.
-    private bool _isRequested = true;
+    private bool _isPruningRequested = true;
     private (long Since, TimeSpan Time) _backoff;
 
     public BackupJob? Job => _job;
@@ -23,11 +23,11 @@ internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> newJ
         : _failure;
 
     /// <summary>Whether a pass was requested and can begin.</summary>
-    public bool IsRequested => _isRequested && IsIdle;
+    public bool IsPruningRequested => _isPruningRequested && IsIdle;
 
     private bool IsIdle => _job is not { Completion.IsCompleted: false };
 
-    public void Request() => _isRequested = true;
+    public void RequestPruning() => _isPruningRequested = true;
 
     /// <summary>Starts a pass if one was requested, or if a failed one is due again.</summary>
     /// <param name="history">The cluster's files, as just listed.</param>
@@ -35,13 +35,13 @@ internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> newJ
     public void Start(BackupHistory history, BackupState state)
     {
         if (state.LastFullBackup is null || !IsIdle
-            || !(_isRequested || (_failure is not null && time.GetElapsedTime(_backoff.Since) >= _backoff.Time)))
+            || !(_isPruningRequested || (_failure is not null && timeProvider.GetElapsedTime(_backoff.Since) >= _backoff.Time)))
             return;
-        _isRequested = false;
-        BackupFileName[] files = [.. BackupRetention.FindOutdatedFiles(history, state, settings.Keep)];
+        _isPruningRequested = false;
+        BackupFileName[] files = [.. BackupRetention.FindOutdatedFiles(history, state, settings.FullBackupsToKeep)];
         if (files.Length == 0 && _failure is null)
             return;
-        BackupJob job = newJob();
+        BackupJob job = createJob();
         job.Start(() => RunAsync(job, files));
         _job = job;
     }
@@ -65,7 +65,7 @@ internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> newJ
         }
         // Double the pause, up to the interval of full backups. A retention lock can last for months, and each pass tries every locked file.
         TimeSpan pause = 2 * (_backoff.Time + job.Elapsed + settings.Interval);
-        _backoff = hasFailed ? (time.GetTimestamp(), pause < settings.FullInterval ? pause : settings.FullInterval) : default;
+        _backoff = hasFailed ? (timeProvider.GetTimestamp(), pause < settings.FullBackupInterval ? pause : settings.FullBackupInterval) : default;
         if (!hasFailed)
             _failure = null;
     }

@@ -32,7 +32,7 @@ internal sealed class BackupScheduler : IDisposable
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
-    private readonly BlockingJobRunner _threads;
+    private readonly BlockingJobRunner _jobRunner;
     private readonly Func<BackupWriter> _createWriter;
     private readonly BackupKeyMonitor _keyMonitor;
     private readonly MissingFolderPolicy _missingFolder;
@@ -41,8 +41,8 @@ internal sealed class BackupScheduler : IDisposable
     private BackupWriter? _writer;
     private BackupJob? _roundJob;
     private BackupJob? _finalRoundJob;
-    private (DateTimeOffset? LastGood, long SeenAt) _lastObserved;
-    private Task _cancellingJobs = Task.CompletedTask;
+    private (DateTimeOffset? LastGood, long SeenAt) _lastObservedSuccess;
+    private Task _jobCancellationTask = Task.CompletedTask;
     private long? _steppedDownAt;
     private bool _isRoundRequested;
     private bool _isClosed;
@@ -52,12 +52,12 @@ internal sealed class BackupScheduler : IDisposable
 
     public BackupScheduler(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
-        (_node, _machine, _reader, _settings, _lastObserved) = (node, machine, reader, settings, (null, settings.Timestamp));
+        (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.Timestamp));
         settings.WarnIfInsideDataDirectory();
-        _threads = new BlockingJobRunner(node.Time);
-        _keyMonitor = new BackupKeyMonitor(node, settings, _threads, ReadState);
+        _jobRunner = new BlockingJobRunner(node.Time);
+        _keyMonitor = new BackupKeyMonitor(node, settings, _jobRunner, ReadState);
         _missingFolder = new MissingFolderPolicy(settings, node.Time);
-        _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _threads, _missingFolder);
+        _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _jobRunner, _missingFolder);
         TimeSpan period = settings.Interval / 2 < TickIntervalMax ? settings.Interval / 2 : TickIntervalMax;
         _timer = node.Time.CreateTimer(static self => ((BackupScheduler)self!).OnTimer(), this, period, period);
     }
@@ -67,7 +67,7 @@ internal sealed class BackupScheduler : IDisposable
         get
         {
             BackupState state = ReadState();
-            TimeSpan age = Age(state);
+            TimeSpan age = TimeSinceLastSuccess(state);
             bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
             return new BackupStatus
             {
@@ -98,12 +98,12 @@ internal sealed class BackupScheduler : IDisposable
     /// <summary>Describes what the erasure at a revision means for the backups.</summary>
     public BackupErasure DescribeErasure(BackupState state, long erasureRevision)
     {
-        bool isSaved = erasureRevision > 0 && state.ErasedRevision >= erasureRevision;
+        bool isErasureSaved = erasureRevision > 0 && state.ErasedRevision >= erasureRevision;
         // The retention drops the older files once it has Keep newer scheduled backups.
-        long backupsUntilPruned = _settings.Keep - (state.Generation - state.LastGenerationBeforeErasure);
-        double ticks = _settings.Now.UtcTicks + ((double)backupsUntilPruned * _settings.FullInterval.Ticks) - state.FullBackupAge.Ticks;
-        DateTimeOffset prunedAt = new((long)Math.Clamp(ticks, 0, DateTimeOffset.MaxValue.UtcTicks - TimeSpan.TicksPerDay), TimeSpan.Zero);
-        return new BackupErasure { IsSaved = isSaved, Failure = state.Failure, OlderPrunedAt = isSaved ? prunedAt : null };
+        long backupsUntilPruned = _settings.FullBackupsToKeep - (state.Generation - state.LastGenerationBeforeErasure);
+        double prunedAtTicks = _settings.Now.UtcTicks + ((double)backupsUntilPruned * _settings.FullBackupInterval.Ticks) - state.FullBackupAge.Ticks;
+        DateTimeOffset prunedAt = new((long)Math.Clamp(prunedAtTicks, 0, DateTimeOffset.MaxValue.UtcTicks - TimeSpan.TicksPerDay), TimeSpan.Zero);
+        return new BackupErasure { IsSaved = isErasureSaved, Failure = state.Failure, OlderPrunedAt = isErasureSaved ? prunedAt : null };
     }
 
     /// <summary>
@@ -131,27 +131,27 @@ internal sealed class BackupScheduler : IDisposable
     /// <param name="timeout">How long to wait for the final backup.</param>
     public async Task SaveFinalBackupAsync(TimeSpan timeout)
     {
-        long start = _node.Time.GetTimestamp();
+        long startTimestamp = _node.Time.GetTimestamp();
         TimeSpan formatWait = FormatWaitMax < timeout / 2 ? FormatWaitMax : timeout / 2;
-        while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } current && !IsBackupLeader(current)
-            && _node.Time.GetElapsedTime(start) < formatWait)
+        while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } currentStatus && !IsBackupLeader(currentStatus)
+            && _node.Time.GetElapsedTime(startTimestamp) < formatWait)
             await Task.Delay(FormatPollInterval, _node.Time).InPlace();
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
         lock (_lock)
         {
-            if (!_isClosed && IsBackupLeader(status) && _cancellingJobs.IsCompleted && (_writer is null || _writer.Term == status.Raft.Term))
+            if (!_isClosed && IsBackupLeader(status) && _jobCancellationTask.IsCompleted && (_writer is null || _writer.Term == status.Raft.Term))
             {
                 BackupWriter writer = _writer ??= _createWriter();
-                (BackupJob job, Task? previous) = (_finalRoundJob = writer.NewJob(), _roundJob?.Completion);
-                job.Start(() => RunFinalRoundAsync(writer, job, previous));
+                (BackupJob job, Task? previousRoundTask) = (_finalRoundJob = writer.NewJob(), _roundJob?.Completion);
+                job.Start(() => RunFinalRoundAsync(writer, job, previousRoundTask));
             }
             _isClosed = true;
         }
         try
         {
-            TimeSpan remaining = TimeSpan.FromTicks(Math.Max(0, (timeout - _node.Time.GetElapsedTime(start)).Ticks));
-            await (_finalRoundJob?.Completion ?? Task.CompletedTask).WaitAsync(remaining, _node.Time).InPlace();
+            TimeSpan remainingTime = TimeSpan.FromTicks(Math.Max(0, (timeout - _node.Time.GetElapsedTime(startTimestamp)).Ticks));
+            await (_finalRoundJob?.Completion ?? Task.CompletedTask).WaitAsync(remainingTime, _node.Time).InPlace();
         }
         catch (TimeoutException)
         {
@@ -175,13 +175,13 @@ internal sealed class BackupScheduler : IDisposable
     {
         _timer.Dispose();
         _keyMonitor.Dispose();
-        Task ended;
+        Task jobsEndedTask;
         lock (_lock)
         {
             _isClosed = true;
-            ended = CancelJobs(_writer, null);
+            jobsEndedTask = CancelJobs(_writer, null);
         }
-        _threads.Scheduler.BlockUntilCompleted(ended.WaitAsync(StopTimeout, _threads.Scheduler));
+        _jobRunner.Scheduler.BlockUntilCompleted(jobsEndedTask.WaitAsync(StopTimeout, _jobRunner.Scheduler));
         // The store closes next, so release the views even of jobs that are still running.
         foreach (BackupJob job in JobsOf(_writer))
             job.CloseView();
@@ -198,15 +198,15 @@ internal sealed class BackupScheduler : IDisposable
 
     // Returns the larger of the age by timestamp and the time since this member first saw the backup. Otherwise a leader with a fast clock could hide
     // that backups have stopped.
-    private TimeSpan Age(BackupState state)
+    private TimeSpan TimeSinceLastSuccess(BackupState state)
     {
         lock (_lock)
         {
             long now = _settings.Timestamp;
-            if (_lastObserved.LastGood != state.LastGoodTime)
-                _lastObserved = (state.LastGoodTime, now);
-            TimeSpan measured = _settings.ElapsedBetween(_lastObserved.SeenAt, now);
-            return _settings.Now - state.LastGoodTime is { } timestampAge && timestampAge > measured ? timestampAge : measured;
+            if (_lastObservedSuccess.LastGood != state.LastGoodTime)
+                _lastObservedSuccess = (state.LastGoodTime, now);
+            TimeSpan measuredAge = _settings.ElapsedBetween(_lastObservedSuccess.SeenAt, now);
+            return _settings.Now - state.LastGoodTime is { } timestampAge && timestampAge > measuredAge ? timestampAge : measuredAge;
         }
     }
 
@@ -235,24 +235,24 @@ internal sealed class BackupScheduler : IDisposable
                 return;
             if (_writer is not null && (!isLeader || _writer.Term != status.Raft.Term))
             {
-                _cancellingJobs = Task.WhenAll(_cancellingJobs, CancelJobs(_writer, null));
+                _jobCancellationTask = Task.WhenAll(_jobCancellationTask, CancelJobs(_writer, null));
                 _writer = null;
             }
             // Start no new job while a canceled one still hangs in the target. Otherwise hung threads would accumulate.
-            if (!isLeader || !_cancellingJobs.IsCompleted)
+            if (!isLeader || !_jobCancellationTask.IsCompleted)
                 return;
             _isRoundRequested |= _writer is null;
             BackupWriter writer = _writer ??= _createWriter();
             if (HasStalled(writer))
             {
-                _cancellingJobs = CancelJobs(writer, $"{_settings.Target} made no progress for {_settings.Timeout}.");
+                _jobCancellationTask = CancelJobs(writer, $"{_settings.Target} made no progress for {_settings.Timeout}.");
                 _writer = null;
             }
-            else if (_roundJob is not { Completion.IsCompleted: false } && (_isRoundRequested || IsDue(writer)))
+            else if (_roundJob is not { Completion.IsCompleted: false } && (_isRoundRequested || IsRoundDue(writer)))
             {
                 BackupJob job = writer.NewJob();
                 (_roundJob, _isRoundRequested) = (job, false);
-                job.Start(() => RunAsync(writer, job, isFinalRound: false));
+                job.Start(() => RunRoundAsync(writer, job, isFinalRound: false));
             }
         }
     }
@@ -263,8 +263,8 @@ internal sealed class BackupScheduler : IDisposable
             _wasLastLeader = status.Raft.Leader == status.NodeId;
     }
 
-    private bool IsDue(BackupWriter writer) =>
-        _roundJob is not { } last || last.Elapsed >= _settings.Interval || _missingFolder.IsRetryDue(_state, last.Elapsed)
+    private bool IsRoundDue(BackupWriter writer) =>
+        _roundJob is not { } lastRoundJob || lastRoundJob.Elapsed >= _settings.Interval || _missingFolder.IsRetryDue(_state, lastRoundJob.Elapsed)
             || (writer.FullBackupJob is { Completion.IsCompleted: true } && _state.Failure is null);
 
     // A deletion that hangs is reported by the pruner, and does not fail the backup.
@@ -277,43 +277,44 @@ internal sealed class BackupScheduler : IDisposable
     private Task CancelJobs(BackupWriter? writer, string? failure)
     {
         BackupJob[] jobs = JobsOf(writer);
-        return writer is null ? _cancellingJobs : _threads.Run(async () =>
+        return writer is null ? _jobCancellationTask : _jobRunner.Run(async () =>
         {
             Cancel(jobs);
             if (failure is not null)
                 await RecordFailureAsync(writer, failure).InPlace();
-            await WaitForAsync(jobs).InPlace();
+            await WaitForJobsAsync(jobs).InPlace();
             // A round may have started a job meanwhile.
             Cancel(writer.Jobs);
-            await WaitForAsync(writer.Jobs).InPlace();
+            await WaitForJobsAsync(writer.Jobs).InPlace();
         });
     }
 
     // Waits for the jobs, and ignores their failures.
-    private async Task WaitForAsync(IEnumerable<BackupJob> jobs)
+    private async Task WaitForJobsAsync(IEnumerable<BackupJob> jobs)
     {
         foreach (BackupJob job in jobs)
         {
-            await _threads.Wait(Task.WhenAny(job.Completion ?? Task.CompletedTask));
+            await _jobRunner.Wait(Task.WhenAny(job.Completion ?? Task.CompletedTask));
             _ = job.Completion?.Exception;
         }
     }
 
-    private async Task RunFinalRoundAsync(BackupWriter writer, BackupJob job, Task? previous)
+    private async Task RunFinalRoundAsync(BackupWriter writer, BackupJob job, Task? previousRoundTask)
     {
-        await _threads.Wait(previous ?? Task.CompletedTask);
-        await RunAsync(writer, job, isFinalRound: true).InPlace();
+        await _jobRunner.Wait(previousRoundTask ?? Task.CompletedTask);
+        await RunRoundAsync(writer, job, isFinalRound: true).InPlace();
         // Changes can only be restored on top of a full backup, so wait for it. Try twice, because a compaction may leave a new gap while it runs.
-        for (int tries = 0; tries < 2 && writer.FullBackupJob is { } full && !job.IsCancelled && !IsSaved(); tries++)
+        for (int attempt = 0; attempt < 2 && writer.FullBackupJob is { } fullBackupJob && !job.IsCancelled && !IsSaved(); attempt++)
         {
-            await WaitForAsync([full]).InPlace();
-            await RunAsync(writer, job, isFinalRound: true).InPlace();
+            await WaitForJobsAsync([fullBackupJob]).InPlace();
+            await RunRoundAsync(writer, job, isFinalRound: true).InPlace();
         }
 
-        bool IsSaved() => _state is { LastFullBackup: not null, LastChangeFile: { } last } && last.Revision >= _machine.Store.CompactedRevision;
+        bool IsSaved() =>
+            _state is { LastFullBackup: not null, LastChangeFile: { } lastChangeFile } && lastChangeFile.Revision >= _machine.Store.CompactedRevision;
     }
 
-    private async Task RunAsync(BackupWriter writer, BackupJob job, bool isFinalRound)
+    private async Task RunRoundAsync(BackupWriter writer, BackupJob job, bool isFinalRound)
     {
         TraceSuppressor.Suppress();
         bool isDamaged;
@@ -337,12 +338,12 @@ internal sealed class BackupScheduler : IDisposable
     // Hands leadership to another member. The node can repair a damaged page, but a device that fails reads would fail every backup on this member.
     private async Task StepDownAsync()
     {
-        if (_steppedDownAt is { } at && _node.Time.GetElapsedTime(at) < StepDownIntervalMin)
+        if (_steppedDownAt is { } steppedDownAt && _node.Time.GetElapsedTime(steppedDownAt) < StepDownIntervalMin)
             return;
         _steppedDownAt = _node.Time.GetTimestamp();
         try
         {
-            await _threads.Wait(_node.TransferLeadershipAsync());
+            await _jobRunner.Wait(_node.TransferLeadershipAsync());
         }
         catch (RaftKvException)
         {

@@ -13,15 +13,15 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
 
     public TimeSpan Interval { get; } = options.Interval;
 
-    public TimeSpan FullInterval { get; } = options.FullInterval;
+    public TimeSpan FullBackupInterval { get; } = options.FullInterval;
 
     public TimeSpan Timeout { get; } = options.Timeout;
 
-    public int Keep { get; } = options.Keep;
+    public int FullBackupsToKeep { get; } = options.Keep;
 
     public string ClusterId { get; } = storeOptions.ClusterId;
 
-    public ILogger Logger { get; } = StoreLog.Of(storeOptions);
+    public ILogger Logger { get; } = StoreLog.CreateLogger(storeOptions);
 
     /// <summary>The wall-clock time, truncated to milliseconds as in file names.</summary>
     public DateTimeOffset Now => DateTimeOffset.FromUnixTimeMilliseconds(storeOptions.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
@@ -42,5 +42,6 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
         }
     }
 
-    public TimeSpan ElapsedBetween(long start, long end) => end > start ? storeOptions.TimeProvider.GetElapsedTime(start, end) : TimeSpan.Zero;
+    public TimeSpan ElapsedBetween(long startTimestamp, long endTimestamp) =>
+        endTimestamp > startTimestamp ? storeOptions.TimeProvider.GetElapsedTime(startTimestamp, endTimestamp) : TimeSpan.Zero;
 }

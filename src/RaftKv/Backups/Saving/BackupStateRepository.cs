@@ -15,9 +15,9 @@ internal sealed class BackupStateRepository(
     // Stores the cluster's name. Unlike BackupState, this record is included in backups, so a restored cluster can tell whether it was renamed.
     private const string ClusterRecordName = "raftkv/backup-cluster";
 
-    private static readonly byte[] ClusterBlobName = BlobNames.Record(KeyRange.Bytes(ClusterRecordName));
+    private static readonly byte[] ClusterBlobName = BlobNames.Record(KeyRange.ToUtf8(ClusterRecordName));
 
-    private readonly byte[] _clusterIdBytes = KeyRange.Bytes(settings.ClusterId);
+    private readonly byte[] _clusterIdBytes = KeyRange.ToUtf8(settings.ClusterId);
 
     public Term Term { get; } = node.Status.Raft.Term;
 
@@ -26,22 +26,24 @@ internal sealed class BackupStateRepository(
     /// </summary>
     public async Task<BackupState> ReadOrStartHistoryAsync()
     {
-        (BackupState state, byte[]? cluster, long compacted) =
+        (BackupState state, byte[]? clusterRecord, long compactedRevision) =
             reader.Read(static view => (BackupState.Read(view), view.GetBlob(ClusterBlobName), view.CompactedRevision));
-        bool hasSameName = cluster is not null && StoredRecordTable.Decode(ClusterRecordName, cluster).Value.Span.SequenceEqual(_clusterIdBytes);
+        bool hasSameClusterId = clusterRecord is not null
+            && StoredRecordTable.Decode(ClusterRecordName, clusterRecord).Value.Span.SequenceEqual(_clusterIdBytes);
         uint clusterHash = Crc32C.Compute(Encoding.UTF8.GetBytes($"{settings.ClusterId} {node.Status.Raft.Configuration.Identity:x}"));
         if (state.HistoryId == 0 || (uint)state.HistoryId != clusterHash)
         {
             ulong lineageId = (state.HistoryId != 0 ? state.HistoryId : (ulong)node.DrawNumber()) >> 32;
             // A cluster that is restored under another name may be a restore drill, so it must not replace the original cluster's history.
-            ulong origin = hasSameName ? state.HistoryId : 0;
+            ulong originHistoryId = hasSameClusterId ? state.HistoryId : 0;
             state = new BackupState
             {
-                Version = state.Version, HistoryId = (lineageId << 32) | clusterHash, OriginHistoryId = origin, SharedRevision = compacted,
+                Version = state.Version, HistoryId = (lineageId << 32) | clusterHash, OriginHistoryId = originHistoryId,
+                SharedRevision = compactedRevision,
                 KeyId = state.KeyId,
             };
         }
-        else if (hasSameName)
+        else if (hasSameClusterId)
         {
             return state;
         }

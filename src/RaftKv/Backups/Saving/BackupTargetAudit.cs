@@ -3,12 +3,12 @@ using RaftKv.Calls;
 namespace RaftKv.Backups;
 
 /// <summary>Compares one listing of the backup target with the cluster's recorded <see cref="BackupState"/>.</summary>
-internal sealed class BackupTargetAudit(BackupJob job, StoreReader reader, IReadOnlyList<string> names, BackupState state)
+internal sealed class BackupTargetAudit(BackupJob job, StoreReader reader, IReadOnlyList<string> fileNames, BackupState state)
 {
     // A diverged copy of the cluster nearly always differs in the first overlapping file.
     private const int ComparedFilesMax = 3;
 
-    private readonly BackupListing _listing = new(names);
+    private readonly BackupListing _listing = new(fileNames);
 
     public BackupHistory History => field ??= _listing.GetHistory(state.HistoryId);
 
@@ -17,10 +17,11 @@ internal sealed class BackupTargetAudit(BackupJob job, StoreReader reader, IRead
 
     /// <summary>Whether the target has every file from the recorded full backup to the recorded last file.</summary>
     public bool IsChainComplete =>
-        state is { LastChangeFile: { } last, LastFullBackup: { } full } && History.Contains(last) && History.FullBackupsBefore(last).Contains(full);
+        state is { LastChangeFile: { } lastChangeFile, LastFullBackup: { } lastFullBackup } && History.Contains(lastChangeFile)
+            && History.FullBackupsBefore(lastChangeFile).Contains(lastFullBackup);
 
     /// <summary>Whether a restore would choose a file other than the recorded last one. If so, a new file is needed even without changes.</summary>
-    public bool IsSuperseded => History.ChangeFiles.Count > 0 && (History.Head != state.LastChangeFile || _listing.IsReplaced(History));
+    public bool IsSuperseded => History.ChangeFiles.Count > 0 && (History.NewestChangeFile != state.LastChangeFile || _listing.IsReplaced(History));
 
     /// <summary>The replacement markers that must still be written if this history replaces another.</summary>
     public IEnumerable<HistoryReplacementMarker> MissingMarkers =>
@@ -32,34 +33,35 @@ internal sealed class BackupTargetAudit(BackupJob job, StoreReader reader, IRead
     /// </summary>
     public async Task<bool> HasDivergedAsync()
     {
-        if (History.ChangeFiles.Count == 0 || History.Head == state.LastChangeFile)
+        if (History.ChangeFiles.Count == 0 || History.NewestChangeFile == state.LastChangeFile)
             return false;
-        (BackupFileName head, long revision) = (History.Head, reader.WithStore(static store => store.Revision));
-        if (head.Revision > revision)
+        (BackupFileName newestChangeFile, long revision) = (History.NewestChangeFile, reader.WithStore(static store => store.Revision));
+        if (newestChangeFile.Revision > revision)
             return true;
         // Two branches at one revision differ only in leases and records. That is a divergence too: a restore would choose the other, longer branch.
-        if (head.Revision == revision && IsChainComplete && head.ParentId != state.LastChangeFile!.Id
-            && (head.ParentId == 0 || head.ParentId != state.LastChangeFile.ParentId))
+        if (newestChangeFile.Revision == revision && IsChainComplete && newestChangeFile.ParentId != state.LastChangeFile!.Id
+            && (newestChangeFile.ParentId == 0 || newestChangeFile.ParentId != state.LastChangeFile.ParentId))
             return true;
         ChangeFileEncoder localChanges = new(job);
-        foreach (BackupFileName unrecorded in History.ChangeFiles
+        foreach (BackupFileName unrecordedFile in History.ChangeFiles
             .Where(file => file.Revision > Math.Max(Math.Max(LastSavedRevision, localChanges.CompactedRevision), file.FromRevision))
             .Take(ComparedFilesMax))
         {
-            long after = Math.Max(unrecorded.FromRevision, localChanges.CompactedRevision);
-            using Stream? file = await OpenUnlessArchivedAsync(unrecorded).InPlace();
+            long afterRevision = Math.Max(unrecordedFile.FromRevision, localChanges.CompactedRevision);
+            using Stream? file = await OpenUnlessArchivedAsync(unrecordedFile).InPlace();
             if (file is not null
-                && ChangeFileParser.HaveConflict(job.ReadFile(unrecorded, file), localChanges.EncodeVersions(after), after, unrecorded.Revision))
+                && ChangeFileParser.HaveConflict(
+                    job.ReadFile(unrecordedFile, file), localChanges.EncodeVersions(afterRevision), afterRevision, unrecordedFile.Revision))
                 return true;
         }
         return false;
     }
 
     /// <summary>Returns the partial files that a killed writer of this history left behind.</summary>
-    public IEnumerable<string> AbandonedPartialFiles(BackupFileName? running) => names.Where(
+    public IEnumerable<string> AbandonedPartialFiles(BackupFileName? fileInProgress) => fileNames.Where(
         name => name.EndsWith(FolderTarget.PartialSuffix, StringComparison.Ordinal)
-        && name[..^FolderTarget.PartialSuffix.Length] is var finalName && finalName != running?.ToString()
-        && (BackupFileName.Parse(finalName)?.History ?? HistoryReplacementMarker.Parse(finalName)?.History) == state.HistoryId);
+        && name[..^FolderTarget.PartialSuffix.Length] is var finalName && finalName != fileInProgress?.ToString()
+        && (BackupFileName.Parse(finalName)?.HistoryId ?? HistoryReplacementMarker.Parse(finalName)?.HistoryId) == state.HistoryId);
 
     private async Task<Stream?> OpenUnlessArchivedAsync(BackupFileName name)
     {

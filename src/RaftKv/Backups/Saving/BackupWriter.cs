@@ -35,7 +35,7 @@ internal sealed class BackupWriter
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
-    private readonly BlockingJobRunner _threads;
+    private readonly BlockingJobRunner _jobRunner;
     private readonly BackupStateRepository _stateRepository;
     private readonly BackupFileChecker _fileChecker;
     private readonly MissingFolderPolicy _missingFolder;
@@ -43,20 +43,20 @@ internal sealed class BackupWriter
 
     // A full backup that is verified but not yet recorded in the backup state.
     private FullBackup? _verifiedFullBackup;
-    private long? _recordedAt;
+    private long? _stateRecordedAt;
     private int _roundsSinceAudit = RoundsPerAuditMax;
     private int _roundsPerBusyAudit;
-    private bool _hasSaved;
+    private bool _hasSavedInLastRound;
     private (long Since, TimeSpan Time) _cooldown;
     private string? _fullBackupFailure;
     private string? _unrecordedFailure;
 
     public BackupWriter(
-        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner threads,
+        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner jobRunner,
         MissingFolderPolicy missingFolder)
     {
-        (_node, _machine, _reader, _settings, _threads, _missingFolder) = (node, machine, reader, settings, threads, missingFolder);
-        _stateRepository = new BackupStateRepository(node, reader, records, settings, threads);
+        (_node, _machine, _reader, _settings, _jobRunner, _missingFolder) = (node, machine, reader, settings, jobRunner, missingFolder);
+        _stateRepository = new BackupStateRepository(node, reader, records, settings, jobRunner);
         _fileChecker = new BackupFileChecker(settings, NewJob, node.Time);
         Pruner = new BackupPruner(settings, NewJob, node.Time, Self);
     }
@@ -81,7 +81,7 @@ internal sealed class BackupWriter
 
     private bool IsCompressionEnabled => MachineFormat.CompressesSnapshots(_node.Status.ActiveFormat.Machine);
 
-    public BackupJob NewJob() => new(_settings.Target, _settings.Keys, _reader, _threads);
+    public BackupJob NewJob() => new(_settings.Target, _settings.Keys, _reader, _jobRunner);
 
     /// <summary>Saves what has changed, and begins a full backup if one is due.</summary>
     /// <param name="job">The job that runs the round.</param>
@@ -92,30 +92,30 @@ internal sealed class BackupWriter
         DateTimeOffset startedAt = _settings.Now;
         // The last round skips the read barrier, because the other members may be stopping too. That is safe once this leader has committed in its
         // term: it then has every write that it acknowledged.
-        if (!isFinalRound || _recordedAt is null)
-            await _threads.Wait(_node.ReadBarrierAsync());
+        if (!isFinalRound || _stateRecordedAt is null)
+            await _jobRunner.Wait(_node.ReadBarrierAsync());
         try
         {
-            BackupState before = await _stateRepository.ReadOrStartHistoryAsync().InPlace();
+            BackupState stateBefore = await _stateRepository.ReadOrStartHistoryAsync().InPlace();
             long timestamp = _settings.Timestamp;
             BackupState state = CollectCheckResult(
                 CollectFullBackupResult(
-                    AdvanceFullBackupAge(await BackupKeyValidator.SwitchToCurrentKeyAsync(before, _settings.Keys, job).InPlace(), timestamp)));
-            bool isBusy = _hasSaved || state.LastChangeFile?.Revision != _reader.WithStore(static store => store.Revision);
+                    AdvanceFullBackupAge(await BackupKeyValidator.SwitchToCurrentKeyAsync(stateBefore, _settings.Keys, job).InPlace(), timestamp)));
+            bool isBusy = _hasSavedInLastRound || state.LastChangeFile?.Revision != _reader.WithStore(static store => store.Revision);
             BackupTargetAudit? audit = null;
             if (await IsAuditDueAsync(job, state, isBusy, isFinalRound).InPlace())
                 (state, audit) = await AuditAsync(job, state, isFinalRound).InPlace();
             state = await SaveAsync(job, state, audit, startedAt, isFinalRound).InPlace();
             SavedRevision = state.LastGoodRevision;
-            if (isFinalRound && (state.LastChangeFile, state.LastFullBackup) == (before.LastChangeFile, before.LastFullBackup))
-                return before;
+            if (isFinalRound && (state.LastChangeFile, state.LastFullBackup) == (stateBefore.LastChangeFile, stateBefore.LastFullBackup))
+                return stateBefore;
             state = await _stateRepository.WriteAsync(
                 state with { Failure = _fullBackupFailure, FailedAt = _fullBackupFailure is null ? null : startedAt }).InPlace();
-            (_recordedAt, _verifiedFullBackup) = (timestamp, null);
-            if (state.KeyId != before.KeyId && (before.LastChangeFile is not null || before.KeyId != 0))
-                BackupLog.Gap(_settings.Logger, Self, BackupKeyValidator.DescribeChange(before.KeyId, state.KeyId));
-            if (_fullBackup is { Job.Completion: null } due)
-                due.Start();
+            (_stateRecordedAt, _verifiedFullBackup) = (timestamp, null);
+            if (state.KeyId != stateBefore.KeyId && (stateBefore.LastChangeFile is not null || stateBefore.KeyId != 0))
+                BackupLog.Gap(_settings.Logger, Self, BackupKeyValidator.DescribeChange(stateBefore.KeyId, state.KeyId));
+            if (_fullBackup is { Job.Completion: null } dueFullBackup)
+                dueFullBackup.Start();
             if (audit is not null && !isFinalRound)
                 Pruner.Start(audit.History, state);
             if ((isBusy || audit is not null) && !isFinalRound)
@@ -130,9 +130,9 @@ internal sealed class BackupWriter
         finally
         {
             // Discard a full backup that was not started. It is useless unless its first change file is recorded.
-            if (_fullBackup is { Job.Completion: null } unused)
+            if (_fullBackup is { Job.Completion: null } unstartedFullBackup)
             {
-                unused.Job.CloseView();
+                unstartedFullBackup.Job.CloseView();
                 _fullBackup = null;
             }
         }
@@ -169,28 +169,29 @@ internal sealed class BackupWriter
         TimeSpan firstRoundAge = _settings.Interval < FirstRoundAgeMax ? _settings.Interval : FirstRoundAgeMax;
         return state with
         {
-            FullBackupAge = state.FullBackupAge + (_recordedAt is { } since ? _settings.ElapsedBetween(since, timestamp) : firstRoundAge),
+            FullBackupAge = state.FullBackupAge
+                + (_stateRecordedAt is { } stateRecordedAt ? _settings.ElapsedBetween(stateRecordedAt, timestamp) : firstRoundAge),
         };
     }
 
     private BackupState CollectFullBackupResult(BackupState state)
     {
-        if (_fullBackup is { Job.Completion.IsCompleted: true } ended)
+        if (_fullBackup is { Job.Completion.IsCompleted: true } finishedFullBackup)
         {
-            (_fullBackup, HasFoundDamage) = (null, ended.HasFoundDamage);
-            _cooldown = (_node.Time.GetTimestamp(), CooldownFactor * ended.Job.Duration);
-            if (ended.Job.Completion!.Exception?.GetBaseException() is { } failure)
+            (_fullBackup, HasFoundDamage) = (null, finishedFullBackup.HasFoundDamage);
+            _cooldown = (_node.Time.GetTimestamp(), CooldownFactor * finishedFullBackup.Job.Duration);
+            if (finishedFullBackup.Job.Completion!.Exception?.GetBaseException() is { } failure)
             {
                 _fullBackupFailure = LogNewFailure(failure.Message, _fullBackupFailure);
                 _cooldown.Time += _settings.Interval;
                 return state;
             }
-            BackupLog.FullSaved(_settings.Logger, Self, ended.Name);
-            (_verifiedFullBackup, _fullBackupFailure, _roundsSinceAudit) = (ended, null, RoundsPerAuditMax);
-            Pruner.Request();
+            BackupLog.FullSaved(_settings.Logger, Self, finishedFullBackup.Name);
+            (_verifiedFullBackup, _fullBackupFailure, _roundsSinceAudit) = (finishedFullBackup, null, RoundsPerAuditMax);
+            Pruner.RequestPruning();
             _fileChecker.Clear();
         }
-        if (_verifiedFullBackup is not { Name: var name } || name.History != state.HistoryId)
+        if (_verifiedFullBackup is not { Name: var name } || name.HistoryId != state.HistoryId)
             return state;
         if (_verifiedFullBackup.ErasedRevision != state.ErasedRevision)
             state = state with { ErasedRevision = _verifiedFullBackup.ErasedRevision, LastGenerationBeforeErasure = state.Generation };
@@ -202,7 +203,7 @@ internal sealed class BackupWriter
     private BackupState CollectCheckResult(BackupState state)
     {
         // A file from before the newest full backup no longer matters.
-        if (_fileChecker.TakeResult() is not var (file, defect) || state.LastFullBackup is not { } full || file.Revision < full.Revision)
+        if (_fileChecker.TakeResult() is not var (file, defect) || state.LastFullBackup is not { } fullBackup || file.Revision < fullBackup.Revision)
             return state;
         _fileChecker.Clear();
         BackupLog.Gap(_settings.Logger, Self, $"{file} in {_settings.Target} cannot be restored: {defect}");
@@ -214,23 +215,24 @@ internal sealed class BackupWriter
         // There is nothing to audit until the first full backup is complete.
         if (_fullBackup is not null && state.LastFullBackup is null)
             return false;
-        double rounds = isBusy ? _roundsPerBusyAudit : Math.Min(RoundsPerAuditMax, IdleAuditPauseMax / _settings.Interval);
-        if (isFinalRound || ++_roundsSinceAudit >= rounds || _fileChecker.HasFileToRetry || Pruner.IsRequested
-            || state is not { LastChangeFile: { } last, LastFullBackup: { } full })
+        double roundsPerAudit = isBusy ? _roundsPerBusyAudit : Math.Min(RoundsPerAuditMax, IdleAuditPauseMax / _settings.Interval);
+        if (isFinalRound || ++_roundsSinceAudit >= roundsPerAudit || _fileChecker.HasFileToRetry || Pruner.IsPruningRequested
+            || state is not { LastChangeFile: { } lastChangeFile, LastFullBackup: { } fullBackup })
             return true;
         // While the store is idle, check for the files only in a folder. Requests to a bucket cost money.
-        return (isBusy || _settings.Target is FolderTarget) && !(await job.CanOpenAsync(last).InPlace() && await job.CanOpenAsync(full).InPlace());
+        return (isBusy || _settings.Target is FolderTarget)
+            && !(await job.CanOpenAsync(lastChangeFile).InPlace() && await job.CanOpenAsync(fullBackup).InPlace());
     }
 
     private async Task<(BackupState State, BackupTargetAudit Audit)> AuditAsync(BackupJob job, BackupState state, bool isFinalRound)
     {
-        IReadOnlyList<string> names = await job.List();
+        IReadOnlyList<string> names = await job.ListFiles();
         _missingFolder.ThrowIfOutage(names, state, isErasurePending: _machine.Erasure.PendingRevision > 0, isFinalRound);
         (_roundsSinceAudit, _roundsPerBusyAudit) = (0, Math.Min(RoundsPerAuditMax, names.Count / ListedFilesPerRound));
         BackupTargetAudit audit = new(job, _reader, names, state);
         if (await audit.HasDivergedAsync().InPlace())
         {
-            BackupLog.Diverged(_settings.Logger, Self, _settings.Target.ToString(), audit.History.Head);
+            BackupLog.Diverged(_settings.Logger, Self, _settings.Target.ToString(), audit.History.NewestChangeFile);
             _fileChecker.Clear();
             state = await _stateRepository.ForkHistoryAsync(state, audit.LastSavedRevision).InPlace();
             audit = new BackupTargetAudit(job, _reader, names, state);
@@ -256,59 +258,65 @@ internal sealed class BackupWriter
     // Leaders of earlier builds do not record the full backup schedule, so derive it from the file names.
     private BackupState InferSchedule(BackupState state, BackupHistory history) => state with
     {
-        Generation = history.FullBackups.LastOrDefault(static full => full.Generation > 0)?.Generation ?? 1,
-        FullBackupAge = TimeSpan.FromTicks(Math.Clamp((_settings.Now - state.LastFullBackup!.Time).Ticks, 0, _settings.FullInterval.Ticks)),
+        Generation = history.FullBackups.LastOrDefault(static fullBackup => fullBackup.Generation > 0)?.Generation ?? 1,
+        FullBackupAge = TimeSpan.FromTicks(
+            Math.Clamp((_settings.Now - state.LastFullBackup!.CapturedAt).Ticks, 0, _settings.FullBackupInterval.Ticks)),
     };
 
     private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, BackupTargetAudit? audit, DateTimeOffset startedAt, bool isFinalRound)
     {
-        ChangeFileEncoder source = new(job);
-        BackupFileName? last = state.LastChangeFile is { } recorded && recorded.Revision >= source.CompactedRevision ? recorded : null;
-        bool isChanged = last?.Revision != source.Revision || state.TableDigests != source.TableDigests || audit is { IsSuperseded: true };
-        bool isFullDue = state.Generation == 0 || state.FullBackupAge >= _settings.FullInterval;
-        bool mayBegin = _fullBackup is null && (isFinalRound || _node.Time.GetElapsedTime(_cooldown.Since) >= _cooldown.Time);
+        ChangeFileEncoder encoder = new(job);
+        BackupFileName? lastChangeFile = state.LastChangeFile is { } recordedFile && recordedFile.Revision >= encoder.CompactedRevision
+            ? recordedFile
+            : null;
+        bool hasChanges = lastChangeFile?.Revision != encoder.Revision || state.TableDigests != encoder.TableDigests
+            || audit is { IsSuperseded: true };
+        bool isFullBackupDue = state.Generation == 0 || state.FullBackupAge >= _settings.FullBackupInterval;
+        bool mayBeginFullBackup = _fullBackup is null && (isFinalRound || _node.Time.GetElapsedTime(_cooldown.Since) >= _cooldown.Time);
         bool followsErasure = _machine.Store.ErasedRevision > state.ErasedRevision;
-        FullBackup? full = null;
-        if (mayBegin && (last is null || state.LastFullBackup is null
-            || (!isFinalRound && ((isChanged && isFullDue) || state.HasMixedKeys || followsErasure))))
+        FullBackup? fullBackup = null;
+        if (mayBeginFullBackup && (lastChangeFile is null || state.LastFullBackup is null
+            || (!isFinalRound && ((hasChanges && isFullBackupDue) || state.HasMixedKeys || followsErasure))))
         {
-            if (last is null && state.LastChangeFile is { } lastSaved)
-                BackupLog.Gap(_settings.Logger, Self, $"revisions {lastSaved.Revision + 1} to {source.CompactedRevision} were compacted unsaved");
+            if (lastChangeFile is null && state.LastChangeFile is { } lastSavedFile)
+                BackupLog.Gap(
+                    _settings.Logger, Self, $"revisions {lastSavedFile.Revision + 1} to {encoder.CompactedRevision} were compacted unsaved");
             job.CloseView();
-            _fullBackup = full = BeginFullBackup(state, isFullDue ? BackupFileName.NextGeneration(state.Generation) : 0);
-            source = new ChangeFileEncoder(job);
+            _fullBackup = fullBackup = BeginFullBackup(state, isFullBackupDue ? BackupFileName.NextGeneration(state.Generation) : 0);
+            encoder = new ChangeFileEncoder(job);
         }
-        long from = last?.Revision ?? full?.Name.Revision ?? 0;
-        _hasSaved = from != 0 && (isChanged || full is not null);
-        if (from == 0)
+        long fromRevision = lastChangeFile?.Revision ?? fullBackup?.Name.Revision ?? 0;
+        _hasSavedInLastRound = fromRevision != 0 && (hasChanges || fullBackup is not null);
+        if (fromRevision == 0)
             return state;
-        if (from < source.CompactedRevision)
-            throw new IOException($"Revision {from + 1} was compacted while the full backup was starting.");
-        if (_hasSaved)
+        if (fromRevision < encoder.CompactedRevision)
+            throw new IOException($"Revision {fromRevision + 1} was compacted while the full backup was starting.");
+        if (_hasSavedInLastRound)
         {
             // A deposed leader must not save: it may have applied writes that its successor has not saved yet.
             _stateRepository.RequireLeadership();
             BackupFileName name = new(
-                state.HistoryId, NextTimestamp(state.LastChangeFile), from, source.Revision, full?.Name.Id ?? NewFileId(), last?.Id ?? 0);
-            long afterIndex = last is null ? full!.LastLogIndex : state.LastLogIndex;
+                state.HistoryId, NextTimestamp(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id
+                    ?? NewFileId(), lastChangeFile?.Id ?? 0);
+            long afterIndex = lastChangeFile is null ? fullBackup!.LastLogIndex : state.LastLogIndex;
             IEnumerable<ReadOnlyMemory<byte>> content =
-                source.Read(from, full is null ? state.TableDigests : null, _machine.Settings.Journal!, afterIndex);
+                encoder.Encode(fromRevision, fullBackup is null ? state.TableDigests : null, _machine.Settings.Journal!, afterIndex);
             await job.SaveAsync(name, IsCompressionEnabled ? ChangeFileCompressor.Compress(content) : content).InPlace();
             state = state with
             {
                 LastChangeFile = name,
-                LastFullBackup = last is null ? null : state.LastFullBackup,
-                TableDigests = source.TableDigests,
-                LastLogIndex = source.AppliedIndex,
+                LastFullBackup = lastChangeFile is null ? null : state.LastFullBackup,
+                TableDigests = encoder.TableDigests,
+                LastLogIndex = encoder.AppliedIndex,
             };
             // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
-            if (audit is { IsSuperseded: true } && audit.History.With(name).Head != name)
+            if (audit is { IsSuperseded: true } && audit.History.With(name).NewestChangeFile != name)
             {
                 _roundsSinceAudit = RoundsPerAuditMax;
                 return state;
             }
         }
-        return state.LastFullBackup is null ? state : state with { LastGoodTime = startedAt, LastGoodRevision = source.Revision };
+        return state.LastFullBackup is null ? state : state with { LastGoodTime = startedAt, LastGoodRevision = encoder.Revision };
     }
 
     private FullBackup BeginFullBackup(BackupState state, long generation)
@@ -325,8 +333,10 @@ internal sealed class BackupWriter
 
     // Keeps timestamps increasing despite small clock skew between leaders. After a large skew, uses the current time, so that the error does not
     // persist.
-    private DateTimeOffset NextTimestamp(BackupFileName? last) =>
-        _settings.Now is var now && now <= last?.Time && last.Time - now < BackupFileName.ClockSkewMax ? last.Time.AddMilliseconds(1) : now;
+    private DateTimeOffset NextTimestamp(BackupFileName? lastChangeFile) =>
+        _settings.Now is var now && now <= lastChangeFile?.CapturedAt && lastChangeFile.CapturedAt - now < BackupFileName.ClockSkewMax
+            ? lastChangeFile.CapturedAt.AddMilliseconds(1)
+            : now;
 
     private long NewFileId() => (_node.DrawNumber() & BackupFileName.IdMask) | 1;
 }

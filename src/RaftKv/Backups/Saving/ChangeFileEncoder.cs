@@ -11,14 +11,17 @@ internal sealed class ChangeFileEncoder
 
     private readonly BackupJob _job;
     private readonly MvccReadTransaction _view;
-    private readonly ClusterTime? _clock;
+    private readonly ClusterTime? _clusterTime;
     private MvccStore? _store;
 
     public ChangeFileEncoder(BackupJob job)
     {
         (_job, _view) = (job, job.OpenView(store => (_store = store).BeginRead()));
-        _clock = job.Read(() => ClusterClockRecord.Read(_view)) is var clock && clock != ClusterClockRecord.None ? clock.Reading.Time : null;
-        TableDigests = (LeaseAndRecordTables.Digest(LeaseAndRecordTables.EncodeLeases(ListBlobs, _clock)), LeaseAndRecordTables.Digest(
+        _clusterTime = job.Read(() => ClusterClockRecord.Read(_view)) is var clockRecord && clockRecord != ClusterClockRecord.None
+            ? clockRecord.Reading.Time
+            : null;
+        TableDigests = (LeaseAndRecordTables.ComputeDigest(LeaseAndRecordTables.EncodeLeases(ListBlobs, _clusterTime)),
+            LeaseAndRecordTables.ComputeDigest(
             LeaseAndRecordTables.EncodeRecords(ListBlobs)));
     }
 
@@ -32,55 +35,55 @@ internal sealed class ChangeFileEncoder
     /// <inheritdoc cref="BackupState.TableDigests"/>
     public (long Leases, long Records) TableDigests { get; }
 
-    /// <param name="from">The revision after which the changes begin.</param>
+    /// <param name="fromRevision">The revision after which the changes begin.</param>
     /// <param name="savedDigests">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
     /// <param name="journal">Provides the revisions at which the tables changed.</param>
     /// <param name="afterIndex">The index of the last log entry in the preceding backup file.</param>
-    public IEnumerable<ReadOnlyMemory<byte>> Read(
-        long from, (long Leases, long Records)? savedDigests, MetadataChangeJournal journal, long afterIndex)
+    public IEnumerable<ReadOnlyMemory<byte>> Encode(
+        long fromRevision, (long Leases, long Records)? savedDigests, MetadataChangeJournal journal, long afterIndex)
     {
-        BackupEntryWriter endEntry = new();
-        endEntry.WriteEnd(Revision);
+        BackupEntryWriter endEntryWriter = new();
+        endEntryWriter.WriteEnd(Revision);
         bool areLeasesUnchanged = savedDigests?.Leases == TableDigests.Leases;
         bool writesRecords = savedDigests?.Records != TableDigests.Records;
         TransientValues[] rules = _job.Read(() => TransientValueRuleRecords.Read(_view));
         MetadataChange[]? changes = journal.Read(_store!, afterIndex, Revision)?.Where(change => change.Kind != MetadataChangeKind.EmptyPut
             || Array.Exists(rules, rule => change.Name.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
-        bool writesJournal = changes is not null && from < Revision && (changes.Length > 0 || writesRecords || !areLeasesUnchanged);
-        ReadOnlyMemory<byte> endedLeases = changes is null && from < Revision
+        bool writesJournal = changes is not null && fromRevision < Revision && (changes.Length > 0 || writesRecords || !areLeasesUnchanged);
+        ReadOnlyMemory<byte> endedLeases = changes is null && fromRevision < Revision
             ? LeaseAndRecordTables.EncodeLeasesEndedAfter(ListBlobs, afterIndex)
             : default;
-        return EncodeVersions(from)
+        return EncodeVersions(fromRevision)
             .Concat(writesJournal ? JournalEntryCodec.Write(changes!) : [])
             .Concat(endedLeases.IsEmpty ? [] : [endedLeases])
-            .Concat(areLeasesUnchanged && endedLeases.IsEmpty ? [] : LeaseAndRecordTables.EncodeLeases(ListBlobs, _clock))
+            .Concat(areLeasesUnchanged && endedLeases.IsEmpty ? [] : LeaseAndRecordTables.EncodeLeases(ListBlobs, _clusterTime))
             .Concat(writesRecords || writesJournal ? LeaseAndRecordTables.EncodeRecords(ListBlobs) : [])
-            .Append(endEntry.Written);
+            .Append(endEntryWriter.WrittenMemory);
     }
 
     /// <summary>Encodes the key versions after a revision.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> EncodeVersions(long from)
+    public IEnumerable<ReadOnlyMemory<byte>> EncodeVersions(long fromRevision)
     {
         BackupEntryWriter entries = new();
-        (long Revision, int Order) next = (from + 1, 0);
+        (long Revision, int SubRevision) nextPosition = (fromRevision + 1, 0);
         while (_job.Read(ReadPiece))
-            yield return entries.Written;
+            yield return entries.WrittenMemory;
 
         bool ReadPiece()
         {
             entries.Clear();
-            _view.ReadVersionsFrom(next.Revision, next.Order, PieceBytes, (in version) =>
+            _view.ReadVersionsFrom(nextPosition.Revision, nextPosition.SubRevision, PieceBytes, (in version) =>
             {
                 entries.WriteVersion(version);
-                next = (version.Revision, version.Order + 1);
+                nextPosition = (version.Revision, version.Order + 1);
             });
-            return !entries.Written.IsEmpty;
+            return !entries.WrittenMemory.IsEmpty;
         }
     }
 
-    private IReadOnlyList<NamedBlob> ListBlobs(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count)
+    private IReadOnlyList<NamedBlob> ListBlobs(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> afterName, int count)
     {
         _job.ReportProgress();
-        return _job.Read(() => _view.ListBlobs(prefix.Span, after.Span, count));
+        return _job.Read(() => _view.ListBlobs(prefix.Span, afterName.Span, count));
     }
 }

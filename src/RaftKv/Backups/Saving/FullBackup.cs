@@ -6,13 +6,13 @@ namespace RaftKv.Backups;
 /// <summary>Copies the store's last checkpoint to the target, while changes continue to be saved.</summary>
 internal sealed class FullBackup
 {
-    private readonly StoreExporter _export;
+    private readonly StoreExporter _exporter;
 
     /// <summary>Pins the checkpoint until the job is released.</summary>
     public FullBackup(BackupJob job, bool isDump, Func<long, BackupFileName> createName)
     {
-        (Job, _export) = (job, job.OpenView(store => new StoreExporter(store.BeginBackup(), isDump)));
-        Name = createName(_export.Backup.Revision);
+        (Job, _exporter) = (job, job.OpenView(store => new StoreExporter(store.BeginBackup(), isDump)));
+        Name = createName(_exporter.Backup.Revision);
     }
 
     public BackupJob Job { get; }
@@ -20,21 +20,21 @@ internal sealed class FullBackup
     public BackupFileName Name { get; }
 
     /// <summary>The index of the last log entry that the backup includes.</summary>
-    public long LastLogIndex => _export.Backup.Position.Index;
+    public long LastLogIndex => _exporter.Backup.Position.Index;
 
     /// <inheritdoc cref="BackupState.ErasedRevision"/>
-    public long ErasedRevision => _export.Backup.ErasedRevision;
+    public long ErasedRevision => _exporter.Backup.ErasedRevision;
 
     /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
     public bool HasFoundDamage { get; private set; }
 
     // Check the copied pages now, because a restore might find the damage only after the good backups were deleted. The check follows the copy, so
     // that it also finds damage that occurred during the copy.
-    public void Start() => Job.Start(() => Job.SaveAsync(Name, ReadPieces(), FindDefect), _export.Backup.Length);
+    public void Start() => Job.Start(() => Job.SaveAsync(Name, ReadPieces(), FindDefect), _exporter.Backup.Length);
 
     private string? FindDefect()
     {
-        IReadOnlyList<string> defects = Job.Read(() => _export.FindDefects(Job.ReportProgress));
+        IReadOnlyList<string> defects = Job.Read(() => _exporter.FindDefects(Job.ReportProgress));
         HasFoundDamage = defects.Count > 0;
         return HasFoundDamage ? $"this member's store is damaged: {defects[0]}" : null;
     }
@@ -50,7 +50,7 @@ internal sealed class FullBackup
     {
         try
         {
-            return _export.Read(offset, buffer);
+            return _exporter.Read(offset, buffer);
         }
         catch (StorageCorruptException damage)
         {

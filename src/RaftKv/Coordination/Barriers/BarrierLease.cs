@@ -7,13 +7,13 @@ namespace RaftKv.Coordination;
 /// Every release recognizes a participant's key by the lease ID at its end (<see cref="LockKeyMatcher"/>). The keys of one lease therefore differ
 /// only in their number of leading zeros. No key is used twice, so a delayed write cannot affect another participant.
 /// </remarks>
-internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int keysMax)
+internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int keysMax)
 {
     private readonly Lock _lock = new();
     private Task<HeldLease>? _grantTask;
     private int _keyCount;
     private int _userCount;
-    private bool _isEnded;
+    private bool _hasEnded;
 
     public bool IsShared => keysMax > 1;
 
@@ -25,7 +25,7 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
     {
         lock (_lock)
         {
-            if (_isEnded || _keyCount == keysMax)
+            if (_hasEnded || _keyCount == keysMax)
                 return null;
             _userCount++;
             return _keyCount++;
@@ -48,7 +48,7 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
     public Task<HeldLease> GetAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
-            return _grantTask ??= leases.TakeAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
+            return _grantTask ??= leasePool.TakeAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
     }
 
     /// <summary>Deletes the keys of all users. Those that are still waiting arrive again. A second call does nothing.</summary>
@@ -56,11 +56,11 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
     {
         lock (_lock)
         {
-            if (_isEnded)
+            if (_hasEnded)
                 return;
-            _isEnded = true;
+            _hasEnded = true;
         }
         if (_grantTask is { IsCompletedSuccessfully: true })
-            await leases.DiscardAsync(await _grantTask.InPlace()).InPlace();
+            await leasePool.DiscardAsync(await _grantTask.InPlace()).InPlace();
     }
 }

@@ -9,15 +9,15 @@ namespace RaftKv.Coordination;
 /// alone and uses a fallback key. The larger of the two values applies.
 /// </remarks>
 /// <param name="name">The barrier's name.</param>
-/// <param name="primary">The pair under that name, or null.</param>
-/// <param name="fallback">The pair under the fallback key, or null.</param>
-internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fallback)
+/// <param name="primaryMarker">The pair under that name, or null.</param>
+/// <param name="fallbackMarker">The pair under the fallback key, or null.</param>
+internal sealed class BarrierMarker(string name, KeyValue? primaryMarker, KeyValue? fallbackMarker)
 {
     /// <summary>Participants with this create revision or an older one have passed.</summary>
-    public long PassedRevision => Math.Max(Parse(primary), Parse(fallback));
+    public long PassedRevision => Math.Max(ParseRevision(primaryMarker), ParseRevision(fallbackMarker));
 
     /// <summary>The keys in which the marker's next change may appear.</summary>
-    public KeyRange[] WatchedKeys => primary is null ? [KeyRange.Single(name)] : [KeyRange.Single(name), FallbackKey(name)];
+    public KeyRange[] WatchedKeys => primaryMarker is null ? [KeyRange.Single(name)] : [KeyRange.Single(name), FallbackKey(name)];
 
     public static KeyRange FallbackKey(string name) => KeyRange.Single($"{name}/.raftkv-barrier");
 
@@ -25,17 +25,18 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
     public async ValueTask AdvanceAsync(IKeyValueStore store, WaitQueue waitQueue, long revision, CancellationToken cancellationToken)
     {
         (KeyRange primaryKey, KeyRange fallbackKey) = (KeyRange.Single(name), FallbackKey(name));
-        KeyRange key = primary is null || await IsMarkerAsync(store, waitQueue, cancellationToken).InPlace() ? primaryKey : fallbackKey;
-        Transaction advance = Transaction
+        KeyRange key = primaryMarker is null || await IsMarkerAsync(store, waitQueue, cancellationToken).InPlace() ? primaryKey : fallbackKey;
+        Transaction advanceTransaction = Transaction
             .When(
-                Compare.ModRevision(primaryKey).Equal(primary?.ModRevision ?? 0), Compare.ModRevision(fallbackKey).Equal(fallback?.ModRevision ?? 0))
-            .Then(Operation.Put(key.Start, KeyRange.Bytes(revision.ToString(CultureInfo.InvariantCulture))));
-        await store.TryCommitAsync(advance, cancellationToken).InPlace();
+                Compare.ModRevision(primaryKey).Equal(primaryMarker?.ModRevision ?? 0),
+                Compare.ModRevision(fallbackKey).Equal(fallbackMarker?.ModRevision ?? 0))
+            .Then(Operation.Put(key.Start, KeyRange.ToUtf8(revision.ToString(CultureInfo.InvariantCulture))));
+        await store.TryCommitAsync(advanceTransaction, cancellationToken).InPlace();
     }
 
     // Returns 0 for a value that cannot be a marker. Application data that looks like a marker is harmless: the number is below the pair's own mod
     // revision, so it releases no participant that arrived later.
-    private static long Parse(KeyValue? pair) => pair is { Lease: 0 }
+    private static long ParseRevision(KeyValue? pair) => pair is { Lease: 0 }
         && long.TryParse(pair.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) && revision < pair.ModRevision
             ? revision
             : 0;
@@ -43,7 +44,7 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
     // The application may have stored a number under this key. Treat it as a marker only if a participant arrived at that revision.
     private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, WaitQueue waitQueue, CancellationToken cancellationToken)
     {
-        long revision = Parse(primary);
+        long revision = ParseRevision(primaryMarker);
         try
         {
             RangeOptions arrivalOptions = new() { Revision = revision, CreateRevisionMin = revision };

@@ -12,47 +12,47 @@ namespace RaftKv.Coordination;
 /// <param name="name">The barrier's name.</param>
 /// <param name="waitQueue">The participants' keys.</param>
 /// <param name="participantCount">The size of a group.</param>
-/// <param name="closed">Canceled when the last participant of this process has left.</param>
-internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueue waitQueue, int participantCount, CancellationToken closed)
+/// <param name="closedToken">Canceled when the last participant of this process has left.</param>
+internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueue waitQueue, int participantCount, CancellationToken closedToken)
 {
     private readonly Lock _lock = new();
     private TaskCompletionSource<CheckResult>? _nextCheck;
     private long _nextArrivalRevision;
     private bool _isChecking;
-    private Lazy<Task>? _markerChanged;
+    private Lazy<Task>? _markerChangedTask;
 
     /// <summary>Returns the result of a check that begins after this call.</summary>
     /// <param name="arrivalRevision">The create revision of the caller's key, or <see cref="long.MaxValue"/> to act as the last participant.</param>
     public Task<CheckResult> CheckAsync(long arrivalRevision)
     {
-        Task<CheckResult> next;
+        Task<CheckResult> nextCheck;
         bool wasChecking;
         lock (_lock)
         {
-            next = (_nextCheck ??= new TaskCompletionSource<CheckResult>()).Task;
+            nextCheck = (_nextCheck ??= new TaskCompletionSource<CheckResult>()).Task;
             _nextArrivalRevision = Math.Max(_nextArrivalRevision, arrivalRevision);
             (wasChecking, _isChecking) = (_isChecking, true);
         }
         if (!wasChecking)
-            _ = RunAsync();
-        return next;
+            _ = RunChecksAsync();
+        return nextCheck;
     }
 
-    private async Task RunAsync()
+    private async Task RunChecksAsync()
     {
         TraceSuppressor.Suppress();
-        while (TakeNextCheck() is ({ } next, long arrivalRevision))
+        while (TakeNextCheck() is ({ } nextCheck, long arrivalRevision))
         {
             try
             {
                 CheckResult state = await ReadAsync(arrivalRevision).InPlace();
-                InlineCompletion.Complete(store, () => next.SetResult(state));
+                InlineCompletion.Complete(store, () => nextCheck.SetResult(state));
             }
             catch (Exception error)
             {
-                InlineCompletion.Complete(store, () => next.SetException(error));
+                InlineCompletion.Complete(store, () => nextCheck.SetException(error));
                 // Mark the exception as observed, because all participants may have left.
-                _ = next.Task.Exception;
+                _ = nextCheck.Task.Exception;
             }
         }
     }
@@ -61,55 +61,56 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
     {
         lock (_lock)
         {
-            (TaskCompletionSource<CheckResult>? next, long arrivalRevision) = (_nextCheck, _nextArrivalRevision);
-            (_nextCheck, _nextArrivalRevision, _isChecking) = (null, 0, next is not null);
-            return (next, arrivalRevision);
+            (TaskCompletionSource<CheckResult>? nextCheck, long arrivalRevision) = (_nextCheck, _nextArrivalRevision);
+            (_nextCheck, _nextArrivalRevision, _isChecking) = (null, 0, nextCheck is not null);
+            return (nextCheck, arrivalRevision);
         }
     }
 
     private async ValueTask<CheckResult> ReadAsync(long arrivalRevision)
     {
-        Transaction read = Transaction.Always(
+        Transaction readTransaction = Transaction.Always(
             Operation.Get(name), Operation.Range(BarrierMarker.FallbackKey(name)),
             Operation.Range(waitQueue.Keys, new RangeOptions { CountOnly = true }));
-        TransactionResult result = await store.TransactAsync(read, closed).InPlace();
-        (KeyValue? primary, KeyValue? fallback) = (SinglePairOrNull(result.Results[0]), SinglePairOrNull(result.Results[1]));
-        BarrierMarker marker = new(name, primary, fallback);
+        TransactionResult result = await store.TransactAsync(readTransaction, closedToken).InPlace();
+        (KeyValue? primaryMarker, KeyValue? fallbackMarker) = (SinglePairOrNull(result.Results[0]), SinglePairOrNull(result.Results[1]));
+        BarrierMarker marker = new(name, primaryMarker, fallbackMarker);
         // List the participants only if enough may have arrived. The count is an upper bound, because it includes other keys under the name.
         bool mayOpen = arrivalRevision > marker.PassedRevision
-            && ((RangeResult)result.Results[2]).Count - (fallback is null ? 0 : 1) >= participantCount;
+            && ((RangeResult)result.Results[2]).Count - (fallbackMarker is null ? 0 : 1) >= participantCount;
         bool isDeferred = mayOpen && await HasLaterArrivalAsync(arrivalRevision).InPlace();
         if (mayOpen && !isDeferred && await TryOpenAsync(marker).InPlace())
-            return new CheckResult(marker.PassedRevision, MarkerChanged: null, IsDeferred: false);
+            return new CheckResult(marker.PassedRevision, MarkerChangedTask: null, IsDeferred: false);
         // Reuse a pending watch from an earlier check, because it also reports every change after this check.
-        if (_markerChanged is null or { IsValueCreated: true, Value.IsCompleted: true })
-            _markerChanged = new Lazy<Task>(() => KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, result.Revision, closed).AsTask());
-        return new CheckResult(marker.PassedRevision, _markerChanged, isDeferred);
+        if (_markerChangedTask is null or { IsValueCreated: true, Value.IsCompleted: true })
+            _markerChangedTask = new Lazy<Task>(
+                () => KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, result.Revision, closedToken).AsTask());
+        return new CheckResult(marker.PassedRevision, _markerChangedTask, isDeferred);
     }
 
     private async ValueTask<bool> HasLaterArrivalAsync(long arrivalRevision)
     {
         RangeOptions newestOptions = new() { SortBy = SortBy.CreateRevision, Descending = true, Limit = 1 };
-        RangeResult found = await store.RangeAsync(waitQueue.Keys, newestOptions, closed).InPlace();
-        return found.Items is [var last] && last.CreateRevision > arrivalRevision && waitQueue.IsContender(last);
+        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, newestOptions, closedToken).InPlace();
+        return rangeResult.Items is [var newestArrival] && newestArrival.CreateRevision > arrivalRevision && waitQueue.IsContender(newestArrival);
     }
 
     // Lets all complete groups of participants pass. Returns false if no group is complete.
     private async ValueTask<bool> TryOpenAsync(BarrierMarker marker)
     {
         RangeOptions waitingOptions = new() { SortBy = SortBy.CreateRevision, KeysOnly = true, CreateRevisionMin = marker.PassedRevision + 1 };
-        RangeResult found = await store.RangeAsync(waitQueue.Keys, waitingOptions, closed).InPlace();
-        List<KeyValue> arrived = await waitQueue.SelectContendersAsync(found, closed).InPlace();
-        int passingCount = arrived.Count / participantCount * participantCount;
+        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, waitingOptions, closedToken).InPlace();
+        List<KeyValue> arrivals = await waitQueue.SelectContendersAsync(rangeResult, closedToken).InPlace();
+        int passingCount = arrivals.Count / participantCount * participantCount;
         if (passingCount > 0)
-            await marker.AdvanceAsync(store, waitQueue, arrived[passingCount - 1].CreateRevision, closed).InPlace();
+            await marker.AdvanceAsync(store, waitQueue, arrivals[passingCount - 1].CreateRevision, closedToken).InPlace();
         return passingCount > 0;
     }
 
-    private static KeyValue? SinglePairOrNull(OperationResult read) => ((RangeResult)read).Items is [var pair] ? pair : null;
+    private static KeyValue? SinglePairOrNull(OperationResult readResult) => ((RangeResult)readResult).Items is [var pair] ? pair : null;
 
     /// <param name="PassedRevision">Participants with this create revision or an older one have passed.</param>
-    /// <param name="MarkerChanged">Completes when the marker may have changed. Null if it has changed already.</param>
+    /// <param name="MarkerChangedTask">Completes when the marker may have changed. Null if it has changed already.</param>
     /// <param name="IsDeferred">Whether a group may be complete, and a later participant is expected to open the barrier.</param>
-    internal sealed record CheckResult(long PassedRevision, Lazy<Task>? MarkerChanged, bool IsDeferred);
+    internal sealed record CheckResult(long PassedRevision, Lazy<Task>? MarkerChangedTask, bool IsDeferred);
 }

@@ -4,16 +4,17 @@ namespace RaftKv.Coordination;
 public sealed class Barriers
 {
     private readonly IKeyValueStore _store;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly Func<string, WaitQueue> _getWaitQueue;
-    private readonly LeasePool _leases;
-    private readonly WaiterConcurrencyLimiter _admission;
+    private readonly LeasePool _leasePool;
+    private readonly WaiterConcurrencyLimiter _waiterLimiter;
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Name, int Participants), LocalBarrier> _localBarriers = [];
 
     internal Barriers(
-        IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterConcurrencyLimiter admission, Func<string, WaitQueue> getWaitQueue) =>
-        (_store, _time, _leases, _admission, _getWaitQueue) = (store, time, leases, admission, getWaitQueue);
+        IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool, WaiterConcurrencyLimiter waiterLimiter,
+        Func<string, WaitQueue> getWaitQueue) =>
+        (_store, _timeProvider, _leasePool, _waiterLimiter, _getWaitQueue) = (store, timeProvider, leasePool, waiterLimiter, getWaitQueue);
 
     /// <summary>Arrives at a barrier and waits for the other participants. The barrier can be reused afterward.</summary>
     /// <param name="name">The barrier's name.</param>
@@ -31,14 +32,15 @@ public sealed class Barriers
         CoordinationRules.CheckCount(participants, nameof(participants));
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
-        WaitDeadline deadline = new(_time, settings.WaitTimeout);
+        WaitDeadline deadline = new(_timeProvider, settings.WaitTimeout);
         LocalBarrier? barrier;
         lock (_lock)
         {
             if (!_localBarriers.TryGetValue((name, participants), out barrier))
             {
                 _localBarriers.Add(
-                    (name, participants), barrier = new LocalBarrier(_store, _time, _leases, _admission, _getWaitQueue(name), name, participants));
+                    (name, participants),
+                    barrier = new LocalBarrier(_store, _timeProvider, _leasePool, _waiterLimiter, _getWaitQueue(name), name, participants));
             }
             barrier.CallerCount++;
         }
@@ -49,10 +51,10 @@ public sealed class Barriers
         }
         finally
         {
-            bool isLast;
+            bool isLastCaller;
             lock (_lock)
-                isLast = --barrier.CallerCount == 0 && _localBarriers.Remove((name, participants));
-            if (isLast)
+                isLastCaller = --barrier.CallerCount == 0 && _localBarriers.Remove((name, participants));
+            if (isLastCaller)
                 barrier.Close();
         }
     }

@@ -18,29 +18,30 @@ internal sealed class LocalBarrier
     private static readonly TimeSpan DeferralMax = TimeSpan.FromSeconds(1);
 
     private readonly IKeyValueStore _store;
-    private readonly TimeProvider _time;
-    private readonly LeasePool _leases;
-    private readonly WaiterConcurrencyLimiter _admission;
+    private readonly TimeProvider _timeProvider;
+    private readonly LeasePool _leasePool;
+    private readonly WaiterConcurrencyLimiter _waiterLimiter;
     private readonly string _name;
     private readonly BarrierMonitor _monitor;
     private readonly WaitDeadline _noDeadline;
-    private readonly CancellationTokenSource _closed = new();
+    private readonly CancellationTokenSource _closeSource = new();
     private readonly Lock _lock = new();
     private readonly Dictionary<TimeSpan, BarrierLease> _newestLeases = [];
 
     public LocalBarrier(
-        IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterConcurrencyLimiter admission, WaitQueue waitQueue, string name,
+        IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool, WaiterConcurrencyLimiter waiterLimiter, WaitQueue waitQueue,
+        string name,
         int participants)
     {
-        (_store, _time, _leases, _admission, _name) = (store, time, leases, admission, name);
-        _monitor = new BarrierMonitor(store, name, waitQueue, participants, _closed.Token);
-        _noDeadline = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
+        (_store, _timeProvider, _leasePool, _waiterLimiter, _name) = (store, timeProvider, leasePool, waiterLimiter, name);
+        _monitor = new BarrierMonitor(store, name, waitQueue, participants, _closeSource.Token);
+        _noDeadline = new WaitDeadline(timeProvider, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>The number of calls in progress. <see cref="Barriers"/> changes it under its lock.</summary>
     public int CallerCount { get; set; }
 
-    public void Close() => InlineCompletion.Complete(_store, _closed.Cancel);
+    public void Close() => InlineCompletion.Complete(_store, _closeSource.Cancel);
 
     /// <summary>Arrives, waits and leaves.</summary>
     /// <returns>False if the lease was lost before the barrier opened, for example during a process pause. The caller arrives again.</returns>
@@ -50,13 +51,13 @@ internal sealed class LocalBarrier
         Arrival? arrival = await ArriveAsync(timeToLive, cancellationToken).InPlace();
         if (arrival is null)
             return false;
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, arrival.HeldLease.EndedToken);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, arrival.HeldLease.EndedToken);
         try
         {
-            await WaitAsync(arrival.Revision, deadline, linked.Token).InPlace();
+            await WaitAsync(arrival.Revision, deadline, linkedSource.Token).InPlace();
             return true;
         }
-        catch (OperationCanceledException) when (linked.IsCancellationRequested)
+        catch (OperationCanceledException) when (linkedSource.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
             return await new ExpiredBarrierArrival(_store, _name, arrival.Key, arrival.Revision).HasPassedAsync(cancellationToken).InPlace();
@@ -69,7 +70,7 @@ internal sealed class LocalBarrier
 
     private async ValueTask<Arrival?> ArriveAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        using WaiterConcurrencyLimiter.Ticket ticket = _admission.Enqueue(_name + "/", isExclusive: false);
+        using WaiterConcurrencyLimiter.Ticket ticket = _waiterLimiter.Enqueue(_name + "/", isExclusive: false);
         await ticket.WaitAsync(_noDeadline, cancellationToken).InPlace();
         (BarrierLease lease, int index) = JoinLease(timeToLive);
         // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
@@ -77,13 +78,13 @@ internal sealed class LocalBarrier
         Arrival? arrival = null;
         try
         {
-            HeldLease held = await lease.GetAsync(token).InPlace();
-            string key = BarrierLease.KeyOf(_name, held, index);
-            Transaction put = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = held.Id }));
-            long? revision = (await _store.TryCommitAsync(put, token).InPlace())?.Revision
+            HeldLease heldLease = await lease.GetAsync(token).InPlace();
+            string key = BarrierLease.KeyOf(_name, heldLease, index);
+            Transaction putTransaction = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = heldLease.Id }));
+            long? revision = (await _store.TryCommitAsync(putTransaction, token).InPlace())?.Revision
                 ?? (await _store.GetAsync(key, cancellationToken: token).InPlace())?.CreateRevision;
             if (revision is not null)
-                arrival = new Arrival(lease, held, key, revision.Value);
+                arrival = new Arrival(lease, heldLease, key, revision.Value);
         }
         catch (RaftKvException expired) when (expired.Error == RaftKvError.LeaseNotFound)
         {
@@ -106,10 +107,10 @@ internal sealed class LocalBarrier
     {
         lock (_lock)
         {
-            if (_newestLeases.GetValueOrDefault(timeToLive) is { } newest && newest.TryJoin() is { } index)
-                return (newest, index);
+            if (_newestLeases.GetValueOrDefault(timeToLive) is { } newestLease && newestLease.TryJoin() is { } index)
+                return (newestLease, index);
             BarrierLease lease = _newestLeases[timeToLive] = new BarrierLease(
-                _leases, timeToLive, CallerCount > WaiterConcurrencyLimiter.AdmittedMax ? KeysPerLease : 1);
+                _leasePool, timeToLive, CallerCount > WaiterConcurrencyLimiter.AdmittedWaitersMax ? KeysPerLease : 1);
             return (lease, lease.TryJoin()!.Value);
         }
     }
@@ -118,10 +119,11 @@ internal sealed class LocalBarrier
     {
         for (bool hasTimedOut = false, mayDefer = true; ;)
         {
-            BarrierMonitor.CheckResult state = await _monitor.CheckAsync(mayDefer ? revision : long.MaxValue).WaitAsync(cancellationToken).InPlace();
-            if (revision <= state.PassedRevision)
+            BarrierMonitor.CheckResult checkResult = await _monitor.CheckAsync(mayDefer ? revision : long.MaxValue).WaitAsync(cancellationToken)
+                .InPlace();
+            if (revision <= checkResult.PassedRevision)
                 return;
-            if (state.MarkerChanged is not { } changed)
+            if (checkResult.MarkerChangedTask is not { } markerChangedTask)
                 continue;
             if (hasTimedOut)
             {
@@ -130,23 +132,26 @@ internal sealed class LocalBarrier
             }
             // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
             hasTimedOut = deadline.IsExpired;
-            WaitDeadline nextDeadline = state.IsDeferred && deadline.Remaining > DeferralMax ? new WaitDeadline(_time, DeferralMax) : deadline;
-            await nextDeadline.WaitAsync(token => new ValueTask(changed.Value.WaitAsync(token)), cancellationToken).InPlace();
-            mayDefer = !hasTimedOut && changed is { IsValueCreated: true, Value.IsCompleted: true };
+            WaitDeadline nextDeadline = checkResult.IsDeferred && deadline.Remaining > DeferralMax
+                ? new WaitDeadline(_timeProvider, DeferralMax)
+                : deadline;
+            await nextDeadline.WaitAsync(token => new ValueTask(markerChangedTask.Value.WaitAsync(token)), cancellationToken).InPlace();
+            mayDefer = !hasTimedOut && markerChangedTask is { IsValueCreated: true, Value.IsCompleted: true };
         }
     }
 
     // Departures use a separate admission queue, so that a participant that gives up is removed promptly even during a burst of arrivals.
     private async ValueTask LeaveAsync(Arrival arrival)
     {
-        using WaiterConcurrencyLimiter.Ticket ticket = _admission.Enqueue(_name + "//", isExclusive: false);
+        using WaiterConcurrencyLimiter.Ticket ticket = _waiterLimiter.Enqueue(_name + "//", isExclusive: false);
         try
         {
             await ticket.WaitAsync(_noDeadline, CancellationToken.None).InPlace();
             if (!arrival.HeldLease.EndedToken.IsCancellationRequested && !arrival.Lease.Leave())
             {
-                Transaction leave = Transaction.When(Compare.ModRevision(arrival.Key).Equal(arrival.Revision)).Then(Operation.Delete(arrival.Key));
-                await _store.TryCommitAsync(leave).InPlace();
+                Transaction leaveTransaction = Transaction.When(Compare.ModRevision(arrival.Key).Equal(arrival.Revision))
+                    .Then(Operation.Delete(arrival.Key));
+                await _store.TryCommitAsync(leaveTransaction).InPlace();
                 return;
             }
         }

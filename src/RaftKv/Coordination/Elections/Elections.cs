@@ -7,15 +7,16 @@ namespace RaftKv.Coordination;
 public sealed class Elections
 {
     private readonly IKeyValueStore _store;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly WaitDeadline _noDeadline;
-    private readonly RestoredLeaseVerifier _restoredLeases;
+    private readonly RestoredLeaseVerifier _restoredLeaseVerifier;
     private readonly Func<string, WaitQueue> _getWaitQueue;
 
-    internal Elections(IKeyValueStore store, TimeProvider time, RestoredLeaseVerifier restoredLeases, Func<string, WaitQueue> waitQueue)
+    internal Elections(
+        IKeyValueStore store, TimeProvider timeProvider, RestoredLeaseVerifier restoredLeaseVerifier, Func<string, WaitQueue> waitQueue)
     {
-        (_store, _time, _restoredLeases, _getWaitQueue) = (store, time, restoredLeases, waitQueue);
-        _noDeadline = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
+        (_store, _timeProvider, _restoredLeaseVerifier, _getWaitQueue) = (store, timeProvider, restoredLeaseVerifier, waitQueue);
+        _noDeadline = new WaitDeadline(timeProvider, Timeout.InfiniteTimeSpan);
     }
 
     /// <inheritdoc cref="LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
@@ -46,8 +47,8 @@ public sealed class Elections
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<ElectedLeader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
-        (KeyValue? first, _) = await ReadLeaderAsync(GetWaitQueue(name), cancellationToken).InPlace();
-        return first is null ? null : new ElectedLeader(first);
+        (KeyValue? leaderPair, _) = await ReadLeaderAsync(GetWaitQueue(name), cancellationToken).InPlace();
+        return leaderPair is null ? null : new ElectedLeader(leaderPair);
     }
 
     /// <summary>Yields the current leader, and then each new leader or published value. Changes in quick succession may be combined.</summary>
@@ -66,15 +67,15 @@ public sealed class Elections
         long lastRevision = 0;
         while (true)
         {
-            (KeyValue? first, long revision) = await CoordinationRules.RetryAsync(
-                () => ReadLeaderAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
-            if (first is not null && first.ModRevision != lastRevision)
+            (KeyValue? leaderPair, long revision) = await CoordinationRules.RetryAsync(
+                () => ReadLeaderAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
+            if (leaderPair is not null && leaderPair.ModRevision != lastRevision)
             {
-                lastRevision = first.ModRevision;
-                yield return new ElectedLeader(first);
+                lastRevision = leaderPair.ModRevision;
+                yield return new ElectedLeader(leaderPair);
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
-            KeyRange keys = first is null ? waitQueue.Keys : KeyRange.Single(first.Key);
+            KeyRange keys = leaderPair is null ? waitQueue.Keys : KeyRange.Single(leaderPair.Key);
             await KeyChangeWaiter.WaitForChangeAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -83,9 +84,9 @@ public sealed class Elections
     {
         while (true)
         {
-            (KeyValue? first, long revision) = await waitQueue.FirstAsync(cancellationToken).InPlace();
-            if (first is null || await _restoredLeases.ConfirmAsync([first], revision, cancellationToken).InPlace())
-                return (first, revision);
+            (KeyValue? leaderPair, long revision) = await waitQueue.ReadFirstContenderAsync(cancellationToken).InPlace();
+            if (leaderPair is null || await _restoredLeaseVerifier.ConfirmAsync([leaderPair], revision, cancellationToken).InPlace())
+                return (leaderPair, revision);
         }
     }
 
@@ -117,7 +118,8 @@ public sealed class Elections
         try
         {
             return (await CoordinationRules.RetryAsync(
-                () => waitQueue.WaitAsync(AcquisitionRule.Exclusive, value, timeToLive, _noDeadline, stopping), _time, stopping).InPlace()).WaitEntry;
+                () => waitQueue.WaitAsync(AcquisitionRule.Exclusive, value, timeToLive, _noDeadline, stopping), _timeProvider,
+                stopping).InPlace()).WaitEntry;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {

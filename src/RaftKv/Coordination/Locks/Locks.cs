@@ -8,10 +8,10 @@ namespace RaftKv.Coordination;
 /// </remarks>
 public sealed class Locks
 {
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly Func<string, WaitQueue> _getWaitQueue;
 
-    internal Locks(TimeProvider time, Func<string, WaitQueue> getWaitQueue) => (_time, _getWaitQueue) = (time, getWaitQueue);
+    internal Locks(TimeProvider timeProvider, Func<string, WaitQueue> getWaitQueue) => (_timeProvider, _getWaitQueue) = (timeProvider, getWaitQueue);
 
     /// <summary>Acquires a lock, and waits if it is taken.</summary>
     /// <param name="name">The lock's name.</param>
@@ -64,7 +64,7 @@ public sealed class Locks
     private ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
         string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
         _getWaitQueue(name).WaitAsync(AcquisitionRuleFor(settings), AcquisitionRuleFor(settings)
-            .Value, settings.TimeToLive, new WaitDeadline(_time, timeout), cancellationToken);
+            .WaiterKeyValue, settings.TimeToLive, new WaitDeadline(_timeProvider, timeout), cancellationToken);
 
     private static AcquisitionRule AcquisitionRuleFor(LockOptions options) => options.Shared ? AcquisitionRule.Shared : AcquisitionRule.Exclusive;
 

@@ -3,10 +3,11 @@ namespace RaftKv.Coordination;
 /// <summary>Distributed semaphores, which limit the number of concurrent holders. Waiters are served in arrival order.</summary>
 public sealed class Semaphores
 {
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly Func<string, WaitQueue> _getWaitQueue;
 
-    internal Semaphores(TimeProvider time, Func<string, WaitQueue> getWaitQueue) => (_time, _getWaitQueue) = (time, getWaitQueue);
+    internal Semaphores(TimeProvider timeProvider, Func<string, WaitQueue> getWaitQueue) =>
+        (_timeProvider, _getWaitQueue) = (timeProvider, getWaitQueue);
 
     /// <summary>Acquires a slot of a semaphore, and waits if none is free.</summary>
     /// <param name="name">The semaphore's name.</param>
@@ -38,7 +39,7 @@ public sealed class Semaphores
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
         (WaitEntry? entry, _) = await _getWaitQueue(name).WaitAsync(
-            AcquisitionRule.Limited(countMax), default, settings.TimeToLive, new WaitDeadline(_time, settings.WaitTimeout),
+            AcquisitionRule.Limited(countMax), default, settings.TimeToLive, new WaitDeadline(_timeProvider, settings.WaitTimeout),
             cancellationToken).InPlace();
         return entry is null ? null : new SemaphoreHandle(entry, name);
     }

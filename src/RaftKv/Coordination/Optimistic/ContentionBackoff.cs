@@ -6,7 +6,7 @@ namespace RaftKv.Coordination;
 /// winner backs off, not the loser. After a burst of commits, it waits until the key stops changing, or until the others have had their share of the
 /// writes. This affects only fairness: the store decides what commits. Tests: HotKeyTests.
 /// </remarks>
-internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
+internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeProvider)
 {
     // When more keys are tracked, the idle ones are forgotten.
     private const int KeysMax = 1024;
@@ -21,12 +21,12 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
     // For how many bursts a process that has had less than its share continues without waiting.
     private const int CreditBurstsMax = 3;
 
-    private static readonly BurstLimits UncontendedLimits = new(Commits: 32, TimeSpan.FromMilliseconds(100), QuietPolls: 1);
-    private static readonly BurstLimits ContendedLimits = new(Commits: 8, TimeSpan.FromMilliseconds(40), QuietPolls: 4);
+    private static readonly BurstLimits UncontendedLimits = new(CommitCount: 32, TimeSpan.FromMilliseconds(100), QuietPollCount: 1);
+    private static readonly BurstLimits ContendedLimits = new(CommitCount: 8, TimeSpan.FromMilliseconds(40), QuietPollCount: 4);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(1);
-    private static readonly RangeOptions LocalRead = new() { Serializable = true, KeysOnly = true };
+    private static readonly RangeOptions LocalReadOptions = new() { Serializable = true, KeysOnly = true };
 
     private readonly Lock _lock = new();
     private Dictionary<string, WriteBurst> _bursts = [];
@@ -34,20 +34,20 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
 
     /// <summary>Records an attempt to commit.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="read">The pair that the attempt read, or null if the key did not exist.</param>
-    /// <param name="start">The timestamp at which the attempt began.</param>
-    /// <param name="writes">How many revisions it wrote, which is 0 after a conflict.</param>
-    public void RecordAttempt(string key, KeyValue? read, long start, int writes)
+    /// <param name="readPair">The pair that the attempt read, or null if the key did not exist.</param>
+    /// <param name="startTimestamp">The timestamp at which the attempt began.</param>
+    /// <param name="writeCount">How many revisions it wrote, which is 0 after a conflict.</param>
+    public void RecordAttempt(string key, KeyValue? readPair, long startTimestamp, int writeCount)
     {
         lock (_lock)
         {
             WriteBurst burst = BurstOf(key);
-            if (burst.Commits > 0 && time.GetElapsedTime(burst.LastActiveAt, start) > burst.Pause)
+            if (burst.CommitCount > 0 && timeProvider.GetElapsedTime(burst.LastActiveAt, startTimestamp) > burst.PauseDuration)
                 burst.Reset();
-            burst.LastActiveAt = time.GetTimestamp();
-            burst.ObserveOtherWrites(read);
-            if (writes > 0)
-                burst.Add(writes, time.GetElapsedTime(start));
+            burst.LastActiveAt = timeProvider.GetTimestamp();
+            burst.ObserveOtherWrites(readPair);
+            if (writeCount > 0)
+                burst.RecordCommit(writeCount, timeProvider.GetElapsedTime(startTimestamp));
         }
     }
 
@@ -61,22 +61,22 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
         lock (_lock)
         {
             burst = BurstOf(key);
-            if (!burst.IsComplete || time.GetElapsedTime(burst.LastActiveAt) > burst.Pause)
+            if (!burst.IsComplete || timeProvider.GetElapsedTime(burst.LastActiveAt) > burst.PauseDuration)
                 return false;
-            pause = burst.End();
+            pause = burst.EndAndGetPause();
             if (burst.WriteCredit >= 0)
                 return false;
         }
-        WaitDeadline deadline = new(time, WaitMax);
-        for (int polls = 1, quietPolls = 0; ; polls++)
+        WaitDeadline deadline = new(timeProvider, WaitMax);
+        for (int pollCount = 1, quietPollCount = 0; ; pollCount++)
         {
             // Cancels the wait and not the delay, because a canceled delay would continue on the thread pool.
-            await Task.Delay(pause, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
-            RangeResult found = await store.RangeAsync(KeyRange.Single(key), LocalRead, cancellationToken).InPlace();
+            await Task.Delay(pause, timeProvider, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+            RangeResult rangeResult = await store.RangeAsync(KeyRange.Single(key), LocalReadOptions, cancellationToken).InPlace();
             lock (_lock)
             {
-                quietPolls = burst.ObserveOtherWrites(found.Items is [var pair] ? pair : null) ? 0 : quietPolls + 1;
-                if (burst.WriteCredit < 0 && quietPolls < burst.BurstLimits.QuietPolls && polls < PollsMax && !deadline.IsExpired)
+                quietPollCount = burst.ObserveOtherWrites(rangeResult.Items is [var pair] ? pair : null) ? 0 : quietPollCount + 1;
+                if (burst.WriteCredit < 0 && quietPollCount < burst.BurstLimits.QuietPollCount && pollCount < PollsMax && !deadline.IsExpired)
                     continue;
                 burst.WriteCredit = Math.Max(0, burst.WriteCredit);
                 return true;
@@ -98,28 +98,28 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
     }
 
     // A burst ends when it has reached both the commits and the duration. The duration keeps the timer's resolution from slowing a fast store.
-    // The wait after a burst ends when QuietPolls reads in a row have found the key unchanged.
-    private sealed record BurstLimits(int Commits, TimeSpan Duration, int QuietPolls);
+    // The wait after a burst ends when QuietPollCount reads in a row have found the key unchanged.
+    private sealed record BurstLimits(int CommitCount, TimeSpan Duration, int QuietPollCount);
 
     private sealed class WriteBurst
     {
         private long _burstNumber;
         private long _contendedUntilBurst;
-        private long _writes;
+        private long _writeCount;
         private TimeSpan _duration;
-        private long? _version;
+        private long? _lastKeyVersion;
 
         /// <summary>The writes of other processes beyond their share. It is negative while they have had less.</summary>
         public double WriteCredit { get; set; }
 
-        public int Commits { get; private set; }
+        public int CommitCount { get; private set; }
 
         public long LastActiveAt { get; set; }
 
-        public bool IsComplete => Commits >= BurstLimits.Commits && _duration >= BurstLimits.Duration;
+        public bool IsComplete => CommitCount >= BurstLimits.CommitCount && _duration >= BurstLimits.Duration;
 
         /// <summary>The time in which another process can finish a failing attempt and commit the next one.</summary>
-        public TimeSpan Pause => Clamp(2 * _duration / Commits);
+        public TimeSpan PauseDuration => Clamp(2 * _duration / CommitCount);
 
         public BurstLimits BurstLimits => _burstNumber < _contendedUntilBurst ? ContendedLimits : UncontendedLimits;
 
@@ -128,25 +128,26 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
         {
             long version = pair?.Version ?? 0;
             // The version decreases after a deletion or a stale read.
-            long otherWrites = Math.Max(0, version - (_version ?? version));
-            _version = version;
-            if (otherWrites > 0)
-                (WriteCredit, _contendedUntilBurst) = (WriteCredit + otherWrites, _burstNumber + ContentionWindowBursts);
-            return otherWrites > 0;
+            long otherWriteCount = Math.Max(0, version - (_lastKeyVersion ?? version));
+            _lastKeyVersion = version;
+            if (otherWriteCount > 0)
+                (WriteCredit, _contendedUntilBurst) = (WriteCredit + otherWriteCount, _burstNumber + ContentionWindowBursts);
+            return otherWriteCount > 0;
         }
 
-        public void Add(int writes, TimeSpan duration) =>
-            (Commits, _writes, _version, _duration) = (Commits + 1, _writes + writes, _version + writes, _duration + duration);
+        public void RecordCommit(int writeCount, TimeSpan duration) =>
+            (CommitCount, _writeCount, _lastKeyVersion, _duration) =
+                (CommitCount + 1, _writeCount + writeCount, _lastKeyVersion + writeCount, _duration + duration);
 
-        public void Reset() => (Commits, _writes, _duration) = (0, 0, TimeSpan.Zero);
+        public void Reset() => (CommitCount, _writeCount, _duration) = (0, 0, TimeSpan.Zero);
 
         /// <summary>Charges the burst to <see cref="WriteCredit"/>, and returns the time between the polls that follow.</summary>
-        public TimeSpan End()
+        public TimeSpan EndAndGetPause()
         {
             // Every 4th pause is twice as long, every 16th four times, and so on. That admits processes whose round trips are far longer than ours.
-            long factor = 1L << (int)(long.TrailingZeroCount(++_burstNumber) / 2);
-            (TimeSpan pause, double share) = (Clamp(Pause * factor), OtherWritesPerOwnWrite * _writes);
-            WriteCredit = Math.Min(WriteCredit, CreditBurstsMax * share) - share;
+            long pauseFactor = 1L << (int)(long.TrailingZeroCount(++_burstNumber) / 2);
+            (TimeSpan pause, double writesOwedToOthers) = (Clamp(PauseDuration * pauseFactor), OtherWritesPerOwnWrite * _writeCount);
+            WriteCredit = Math.Min(WriteCredit, CreditBurstsMax * writesOwedToOthers) - writesOwedToOthers;
             Reset();
             return pause;
         }

@@ -4,7 +4,7 @@ namespace RaftKv.Coordination;
 /// Serializes this process's optimistic transactions on common keys, so that they do not conflict with each other. This only saves attempts: the
 /// store decides what commits.
 /// </summary>
-internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider time)
+internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeProvider)
 {
     // Limits how long a transaction blocks the others if its function is slow, or waits for another transaction.
     private static readonly TimeSpan ReservationTimeMax = TimeSpan.FromSeconds(2);
@@ -18,23 +18,23 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider time)
     public IDisposable? TryEnter(string[] keys)
     {
         lock (_lock)
-            return keys.Any(_lastReservations.ContainsKey) ? null : Append(keys).Begin();
+            return keys.Any(_lastReservations.ContainsKey) ? null : AppendReservation(keys).Begin();
     }
 
     /// <summary>Acquires the keys after all earlier transactions that use any of them.</summary>
     public async ValueTask<IDisposable> EnterAsync(string[] keys, CancellationToken cancellationToken)
     {
-        Task[] predecessors;
+        Task[] predecessorTasks;
         KeyReservation reservation;
         lock (_lock)
         {
-            predecessors = [.. keys.Select(key => _lastReservations.GetValueOrDefault(key)?.Ended).OfType<Task>()];
-            reservation = Append(keys);
+            predecessorTasks = [.. keys.Select(key => _lastReservations.GetValueOrDefault(key)?.EndedTask).OfType<Task>()];
+            reservation = AppendReservation(keys);
         }
         try
         {
-            foreach (Task ended in predecessors)
-                await ended.WaitAsync(cancellationToken).InPlace();
+            foreach (Task predecessorTask in predecessorTasks)
+                await predecessorTask.WaitAsync(cancellationToken).InPlace();
             return reservation.Begin();
         }
         catch (OperationCanceledException)
@@ -44,34 +44,34 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider time)
         }
     }
 
-    private KeyReservation Append(string[] keys)
+    private KeyReservation AppendReservation(string[] keys)
     {
-        KeyReservation reservation = new(this, keys, time);
+        KeyReservation reservation = new(this, keys, timeProvider);
         foreach (string key in keys)
             _lastReservations[key] = reservation;
         return reservation;
     }
 
-    private void End(KeyReservation reservation, string[] keys, TaskCompletionSource ended)
+    private void EndReservation(KeyReservation reservation, string[] keys, TaskCompletionSource endedSource)
     {
         lock (_lock)
         {
             foreach (string key in keys.Where(key => _lastReservations.GetValueOrDefault(key) == reservation))
                 _lastReservations.Remove(key);
         }
-        InlineCompletion.Complete(store, () => ended.TrySetResult());
+        InlineCompletion.Complete(store, () => endedSource.TrySetResult());
     }
 
-    private sealed class KeyReservation(LocalKeyLockTable keyLocks, string[] keys, TimeProvider time) : IDisposable
+    private sealed class KeyReservation(LocalKeyLockTable keyLocks, string[] keys, TimeProvider timeProvider) : IDisposable
     {
-        private readonly TaskCompletionSource _ended = new();
+        private readonly TaskCompletionSource _endedSource = new();
         private ITimer? _timer;
 
-        public Task Ended => _ended.Task;
+        public Task EndedTask => _endedSource.Task;
 
         public KeyReservation Begin()
         {
-            _timer = time.CreateTimer(
+            _timer = timeProvider.CreateTimer(
                 static reservation => ((KeyReservation)reservation!).Dispose(), this, ReservationTimeMax, Timeout.InfiniteTimeSpan);
             return this;
         }
@@ -79,7 +79,7 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider time)
         public void Dispose()
         {
             _timer?.Dispose();
-            keyLocks.End(this, keys, _ended);
+            keyLocks.EndReservation(this, keys, _endedSource);
         }
     }
 }

@@ -16,7 +16,7 @@ public sealed class OptimisticTransaction
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, KeyValue?> _reads = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, (byte[]? Value, PutOptions? Options)> _writes = new(StringComparer.Ordinal);
-    private readonly RangeReadSet _ranges = new();
+    private readonly RangeReadSet _rangeReads = new();
 
     // Keys that were read after this attempt had written them.
     private readonly HashSet<string> _keysReadAfterWrite = [];
@@ -26,24 +26,24 @@ public sealed class OptimisticTransaction
 
     // The results of the reads that were made before the function ran. They become conditions of the commit only if the function makes the same
     // reads.
-    private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetched = [];
+    private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetchedRanges = [];
     private readonly List<(KeyRange Keys, bool KeysOnly)> _compactedReads = [];
     private List<PutOperation>? _optionalPuts;
-    private Task<long>? _revision;
+    private Task<long>? _snapshotRevisionTask;
     private bool _hasEnded;
 
     internal OptimisticTransaction(IKeyValueStore store, CancellationToken cancellationToken) =>
         (_store, _cancellationToken) = (store, cancellationToken);
 
     /// <summary>Whether the snapshot's revision was compacted, so that this attempt cannot continue.</summary>
-    internal bool IsCompacted => _compactedReads.Count > 0;
+    internal bool HasCompactedReads => _compactedReads.Count > 0;
 
     /// <summary>The reads that failed because the snapshot no longer had their values. Valid after <see cref="End"/>.</summary>
     internal IReadOnlyList<(KeyRange Keys, bool KeysOnly)> CompactedReads => _compactedReads;
 
     internal bool IsReadOnly => _writes.Count == 0;
 
-    internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys).Union(_ranges.RangeDescriptions)];
+    internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys).Union(_rangeReads.RangeDescriptions)];
 
     /// <summary>The keys that were both read and written, each with the pair that was read.</summary>
     internal IEnumerable<KeyValuePair<string, KeyValue?>> ReadAndWrittenKeys => _reads.Where(read => _writes.ContainsKey(read.Key));
@@ -82,7 +82,7 @@ public sealed class OptimisticTransaction
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
     /// <param name="options">Options for the put. Default null: a key that this transaction has read keeps its lease or time to live.</param>
-    public void Put(string key, string value, PutOptions? options = null) => Write(key, KeyRange.Bytes(value), options);
+    public void Put(string key, string value, PutOptions? options = null) => Write(key, KeyRange.ToUtf8(value), options);
 
     /// <summary>Serializes a value to JSON now, and stores it when the transaction commits.</summary>
     /// <param name="key">The key.</param>
@@ -103,13 +103,13 @@ public sealed class OptimisticTransaction
         lock (_lock)
         {
             RequireOpen();
-            if (_writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written))
+            if (_writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) pendingWrite))
             {
                 _keysReadAfterWrite.Add(key);
-                return written.Value is null ? null : UncommittedPair(key, written.Value);
+                return pendingWrite.Value is null ? null : UncommittedPair(key, pendingWrite.Value);
             }
-            if (_reads.TryGetValue(key, out KeyValue? cached) || _valuesFromConflict.TryGetValue(key, out cached))
-                return _reads[key] = cached;
+            if (_reads.TryGetValue(key, out KeyValue? cachedPair) || _valuesFromConflict.TryGetValue(key, out cachedPair))
+                return _reads[key] = cachedPair;
         }
         KeyValue? pair = SinglePairOrNull(await ReadSnapshotAsync(KeyRange.Single(key), keysOnly: false).InPlace());
         lock (_lock)
@@ -122,13 +122,13 @@ public sealed class OptimisticTransaction
     /// <summary>Begins the snapshot with these reads in one request, unless it has begun already.</summary>
     internal async ValueTask PrefetchAsync(IReadOnlyList<(KeyRange Keys, bool KeysOnly)> reads)
     {
-        if (reads.Count == 0 || _revision is not null)
+        if (reads.Count == 0 || _snapshotRevisionTask is not null)
             return;
         Operation[] ranges = [.. reads.Select(static read => Operation.Range(read.Keys, new RangeOptions { KeysOnly = read.KeysOnly }))];
-        TransactionResult found = await _store.TransactAsync(Transaction.Always(ranges), _cancellationToken).InPlace();
-        _revision = Task.FromResult(found.Revision);
-        foreach (((KeyRange keys, bool keysOnly), OperationResult result) in reads.Zip(found.Results))
-            _prefetched[(RangeReadSet.IdOf(keys), keysOnly)] = (RangeResult)result;
+        TransactionResult prefetchResult = await _store.TransactAsync(Transaction.Always(ranges), _cancellationToken).InPlace();
+        _snapshotRevisionTask = Task.FromResult(prefetchResult.Revision);
+        foreach (((KeyRange keys, bool keysOnly), OperationResult result) in reads.Zip(prefetchResult.Results))
+            _prefetchedRanges[(RangeReadSet.IdOf(keys), keysOnly)] = (RangeResult)result;
     }
 
     /// <summary>Called when the function has returned. Later reads and writes throw.</summary>
@@ -142,47 +142,51 @@ public sealed class OptimisticTransaction
     /// <returns>Null after a commit. After a conflict, the next attempt, which may already know the keys' new values.</returns>
     internal async ValueTask<OptimisticTransaction?> CommitAsync()
     {
-        Transaction commit = Transaction.When([.. _reads.Select(read => Compare.ModRevision(read.Key).Equal(read.Value?.ModRevision ?? 0))])
+        Transaction commitTransaction = Transaction.When(
+            [.. _reads.Select(read => Compare.ModRevision(read.Key).Equal(read.Value?.ModRevision ?? 0))])
             .Then([.. _writes.Select(write => write.Value is (byte[] value, var options)
-                ? Operation.Put(KeyRange.Bytes(write.Key), value, options)
+                ? Operation.Put(KeyRange.ToUtf8(write.Key), value, options)
                 : Operation.Delete(write.Key))])
             .Else([.. _reads.Keys.Select(Operation.Get)]);
         if (_writes.Count + _optionalPuts?.Count <= Transaction.OptionalWriteTrimThreshold)
-            commit = commit.Then([.. _optionalPuts!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
+            commitTransaction = commitTransaction.Then(
+                [.. _optionalPuts!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
         try
         {
-            if (await _store.TryCommitAsync(_ranges.AddConditions(commit), _cancellationToken).InPlace() is not { Succeeded: false } result)
+            if (await _store.TryCommitAsync(_rangeReads.AddConditions(commitTransaction), _cancellationToken)
+                .InPlace() is not { Succeeded: false } result)
                 return null;
-            OptimisticTransaction next = new(_store, _cancellationToken) { _revision = Task.FromResult(result.Revision) };
-            foreach ((string key, OperationResult found) in _reads.Keys.Zip(result.Results))
-                next._valuesFromConflict[key] = SinglePairOrNull((RangeResult)found);
-            return next;
+            OptimisticTransaction nextAttempt = new(_store, _cancellationToken) { _snapshotRevisionTask = Task.FromResult(result.Revision) };
+            foreach ((string key, OperationResult readResult) in _reads.Keys.Zip(result.Results))
+                nextAttempt._valuesFromConflict[key] = SinglePairOrNull((RangeResult)readResult);
+            return nextAttempt;
         }
         catch (FutureRevisionException)
         {
             // This error signals a conflict: a key was deleted from a range that was read. See RangeReadSet.
             return new OptimisticTransaction(_store, _cancellationToken);
         }
-        catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.TooManyOperations && _ranges.KeyCount > 0)
+        catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.TooManyOperations && _rangeReads.KeyCount > 0)
         {
             throw new InvalidRequestException(tooLarge.Error,
                 $"The transaction is too large to commit. It writes {_writes.Count} keys, and has read {_reads.Count} single keys and "
-                + $"{_ranges.KeyCount} keys in ranges ({string.Join(", ", _ranges.RangeDescriptions.Take(3))}). Ranges can contain about 4,000 "
-                + $"keys, and fewer with many other reads or writes. Read a smaller range, or keep the count in a key. {tooLarge.Message}");
+                + $"{_rangeReads.KeyCount} keys in ranges ({string.Join(", ", _rangeReads.RangeDescriptions.Take(3))}). "
+                + $"Ranges can contain about 4,000 keys, and fewer with many other reads or writes. Read a smaller range, "
+                + $"or keep the count in a key. {tooLarge.Message}");
         }
     }
 
     private async ValueTask<List<KeyValue>> ReadRangeAsync(KeyRange range, bool keysOnly)
     {
         ArgumentNullException.ThrowIfNull(range);
-        RangeResult found = await ReadSnapshotAsync(range, keysOnly).InPlace();
-        long revision = await _revision!.InPlace();
+        RangeResult rangeResult = await ReadSnapshotAsync(range, keysOnly).InPlace();
+        long revision = await _snapshotRevisionTask!.InPlace();
         lock (_lock)
         {
             RequireOpen();
-            _ranges.Add(range, revision, found.Items, keysOnly);
-            List<KeyValue> pairs = [.. found.Items.Where(pair => !_writes.ContainsKey(pair.KeyText))];
-            foreach ((string key, (byte[]? value, _)) in _writes.Where(write => range.Contains(KeyRange.Bytes(write.Key))))
+            _rangeReads.Add(range, revision, rangeResult.Items, keysOnly);
+            List<KeyValue> pairs = [.. rangeResult.Items.Where(pair => !_writes.ContainsKey(pair.KeyText))];
+            foreach ((string key, (byte[]? value, _)) in _writes.Where(write => range.Contains(KeyRange.ToUtf8(write.Key))))
             {
                 if (!keysOnly)
                     _keysReadAfterWrite.Add(key);
@@ -201,41 +205,43 @@ public sealed class OptimisticTransaction
         lock (_lock)
         {
             RequireOpen();
-            if (_prefetched.Count > 0 && _prefetched.TryGetValue((RangeReadSet.IdOf(keys), keysOnly), out RangeResult? found))
-                return new ValueTask<RangeResult>(found);
-            _revision ??= (revisionSource = new TaskCompletionSource<long>()).Task;
+            if (_prefetchedRanges.Count > 0 && _prefetchedRanges.TryGetValue((RangeReadSet.IdOf(keys), keysOnly), out RangeResult? rangeResult))
+                return new ValueTask<RangeResult>(rangeResult);
+            _snapshotRevisionTask ??= (revisionSource = new TaskCompletionSource<long>()).Task;
         }
-        return revisionSource is null ? ReadAtAsync(keys, keysOnly, _revision) : ReadFirstAsync(keys, keysOnly, revisionSource);
+        return revisionSource is null
+            ? ReadAtRevisionAsync(keys, keysOnly, _snapshotRevisionTask)
+            : ReadAndPinRevisionAsync(keys, keysOnly, revisionSource);
     }
 
-    private async ValueTask<RangeResult> ReadFirstAsync(KeyRange keys, bool keysOnly, TaskCompletionSource<long> revision)
+    private async ValueTask<RangeResult> ReadAndPinRevisionAsync(KeyRange keys, bool keysOnly, TaskCompletionSource<long> revisionSource)
     {
         try
         {
-            RangeResult found = await _store.RangeAsync(keys, new RangeOptions { KeysOnly = keysOnly }, _cancellationToken).InPlace();
-            revision.SetResult(found.Revision);
-            return found;
+            RangeResult rangeResult = await _store.RangeAsync(keys, new RangeOptions { KeysOnly = keysOnly }, _cancellationToken).InPlace();
+            revisionSource.SetResult(rangeResult.Revision);
+            return rangeResult;
         }
         catch (Exception error)
         {
-            revision.SetException(error);
-            _ = revision.Task.Exception;
+            revisionSource.SetException(error);
+            _ = revisionSource.Task.Exception;
             throw;
         }
     }
 
-    private async ValueTask<RangeResult> ReadAtAsync(KeyRange keys, bool keysOnly, Task<long> revision)
+    private async ValueTask<RangeResult> ReadAtRevisionAsync(KeyRange keys, bool keysOnly, Task<long> revisionTask)
     {
         // Only an embedded store can read locally. A client's next request may reach a member that has not applied the revision yet.
-        RangeOptions atSnapshot = new()
+        RangeOptions snapshotOptions = new()
         {
-            Revision = await revision.InPlace(),
+            Revision = await revisionTask.InPlace(),
             Serializable = StoreEnvironment.IsEmbedded(_store),
             KeysOnly = keysOnly,
         };
         try
         {
-            return await _store.RangeAsync(keys, atSnapshot, _cancellationToken).InPlace();
+            return await _store.RangeAsync(keys, snapshotOptions, _cancellationToken).InPlace();
         }
         catch (CompactedException)
         {
@@ -265,9 +271,11 @@ public sealed class OptimisticTransaction
 
     private PutOptions? InheritedOptions(string key)
     {
-        if (!_reads.TryGetValue(key, out KeyValue? read) && (read = _ranges.Find(key)) is null && !_keysReadAfterWrite.Contains(key))
+        if (!_reads.TryGetValue(key, out KeyValue? readPair) && (readPair = _rangeReads.Find(key)) is null && !_keysReadAfterWrite.Contains(key))
             return null;
-        return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written) ? written.Options : PutOptions.KeepingLease(read?.Lease);
+        return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) pendingWrite)
+            ? pendingWrite.Options
+            : PutOptions.KeepingLease(readPair?.Lease);
     }
 
     /// <summary>Adds a put that is omitted if the transaction is large, or writes the same key.</summary>
@@ -287,7 +295,7 @@ public sealed class OptimisticTransaction
     }
 
     private static KeyValue UncommittedPair(string key, byte[] value) =>
-        new() { Key = KeyRange.Bytes(key), Value = value, CreateRevision = 0, ModRevision = 0, Version = 0 };
+        new() { Key = KeyRange.ToUtf8(key), Value = value, CreateRevision = 0, ModRevision = 0, Version = 0 };
 
-    private static KeyValue? SinglePairOrNull(RangeResult found) => found.Items is [var pair] ? pair : null;
+    private static KeyValue? SinglePairOrNull(RangeResult rangeResult) => rangeResult.Items is [var pair] ? pair : null;
 }

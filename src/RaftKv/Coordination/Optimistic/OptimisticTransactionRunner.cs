@@ -2,10 +2,11 @@ namespace RaftKv.Coordination;
 
 /// <summary>Runs the function of an optimistic transaction until it commits.</summary>
 /// <remarks>No await here continues inline, because the caller's function may follow it.</remarks>
-internal sealed class OptimisticTransactionRunner(IKeyValueStore store, TimeProvider time, LocalKeyLockTable keyLocks, ContentionBackoff backoff)
+internal sealed class OptimisticTransactionRunner(
+    IKeyValueStore store, TimeProvider timeProvider, LocalKeyLockTable keyLocks, ContentionBackoff backoff)
 {
     // Half of the default limit for the operations in a transaction.
-    private const int PrefetchedMax = 64;
+    private const int PrefetchedReadsMax = 64;
     private const int PauseFactorMax = 2;
 
     // The same as the default timeout of a lock.
@@ -14,33 +15,33 @@ internal sealed class OptimisticTransactionRunner(IKeyValueStore store, TimeProv
 
     public async ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
     {
-        WaitDeadline deadline = new(time, ConflictTimeout);
+        WaitDeadline deadline = new(timeProvider, ConflictTimeout);
         OptimisticTransaction attempt = new(store, cancellationToken);
         IDisposable? reservation = null;
         List<(KeyRange Keys, bool KeysOnly)> compactedReads = [];
         try
         {
-            for (int conflicts = 0; ;)
+            for (int conflictCount = 0; ;)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                long start = time.GetTimestamp();
+                long startTimestamp = timeProvider.GetTimestamp();
                 // Prefetch the reads that failed before. A value that is dropped while the function runs is readable only as the snapshot begins.
                 await attempt.PrefetchAsync(compactedReads).ConfigureAwait(false);
                 (bool hasReturned, T result) = await TryRunFunctionAsync(function, attempt).ConfigureAwait(false);
-                compactedReads = [.. compactedReads.Concat(attempt.CompactedReads).TakeLast(PrefetchedMax)];
+                compactedReads = [.. compactedReads.Concat(attempt.CompactedReads).TakeLast(PrefetchedReadsMax)];
                 if (hasReturned && attempt.IsReadOnly)
                     return result;
                 string[] keys = attempt.Keys;
-                OptimisticTransaction? next = null;
+                OptimisticTransaction? nextAttempt = null;
                 if (hasReturned && (reservation ??= keyLocks.TryEnter(keys)) is not null)
                 {
-                    start += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
-                    next = await attempt.CommitAsync().ConfigureAwait(false);
-                    foreach ((string key, KeyValue? read) in attempt.ReadAndWrittenKeys)
-                        backoff.RecordAttempt(key, read, start, writes: next is null ? 1 : 0);
-                    if (next is null)
+                    startTimestamp += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
+                    nextAttempt = await attempt.CommitAsync().ConfigureAwait(false);
+                    foreach ((string key, KeyValue? readPair) in attempt.ReadAndWrittenKeys)
+                        backoff.RecordAttempt(key, readPair, startTimestamp, writeCount: nextAttempt is null ? 1 : 0);
+                    if (nextAttempt is null)
                         return result;
-                    conflicts++;
+                    conflictCount++;
                 }
                 if (deadline.IsExpired)
                     throw ConflictTimeoutError(keys);
@@ -48,12 +49,12 @@ internal sealed class OptimisticTransactionRunner(IKeyValueStore store, TimeProv
                     reservation = await keyLocks.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
                 // Pause after every second conflict. An immediate retry always beats a process that must read first, and a pause lets that process
                 // finish. Alternating avoids both starvation and constant conflicts.
-                if (conflicts % 2 == 1 && next is not null)
+                if (conflictCount % 2 == 1 && nextAttempt is not null)
                 {
-                    await Task.Delay(RandomPause(time.GetElapsedTime(start)), time, cancellationToken).ConfigureAwait(false);
-                    next = null;
+                    await Task.Delay(RandomPause(timeProvider.GetElapsedTime(startTimestamp)), timeProvider, cancellationToken).ConfigureAwait(false);
+                    nextAttempt = null;
                 }
-                attempt = next ?? new OptimisticTransaction(store, cancellationToken);
+                attempt = nextAttempt ?? new OptimisticTransaction(store, cancellationToken);
             }
         }
         finally
@@ -68,9 +69,9 @@ internal sealed class OptimisticTransactionRunner(IKeyValueStore store, TimeProv
         try
         {
             T result = await function(attempt).ConfigureAwait(false);
-            return (!attempt.IsCompacted, result);
+            return (!attempt.HasCompactedReads, result);
         }
-        catch (Exception) when (attempt.IsCompacted)
+        catch (Exception) when (attempt.HasCompactedReads)
         {
             // The snapshot was compacted before the function finished reading, so the function runs again.
             return (false, default!);
@@ -84,13 +85,13 @@ internal sealed class OptimisticTransactionRunner(IKeyValueStore store, TimeProv
     // Returns the time that it waited, in timestamp units.
     private async ValueTask<long> BackOffAsync(OptimisticTransaction attempt, CancellationToken cancellationToken)
     {
-        long start = time.GetTimestamp();
+        long startTimestamp = timeProvider.GetTimestamp();
         foreach ((string key, _) in attempt.ReadAndWrittenKeys)
         {
             if (await backoff.WaitAsync(key, cancellationToken).InPlace())
                 break;
         }
-        return time.GetTimestamp() - start;
+        return timeProvider.GetTimestamp() - startTimestamp;
     }
 
     // A random pause of a few attempts. A longer one would miss the time in which the winner backs off.

@@ -3,11 +3,11 @@ namespace RaftKv.Coordination;
 /// <summary>One call in an <see cref="UpdatePipeline"/>.</summary>
 /// <param name="Key">The key to update.</param>
 /// <param name="SequenceNumber">The order of arrival.</param>
-/// <param name="Compute">Runs the caller's function, and returns the new value, or null to delete the key.</param>
+/// <param name="ComputeNewValue">Runs the caller's function, and returns the new value, or null to delete the key.</param>
 /// <param name="Deadline">When conflicts end the call.</param>
 /// <param name="Cancellation">The caller's token.</param>
 internal sealed record PendingUpdate(
-    string Key, long SequenceNumber, Func<KeyValue?, byte[]?> Compute, WaitDeadline Deadline, CancellationToken Cancellation)
+    string Key, long SequenceNumber, Func<KeyValue?, byte[]?> ComputeNewValue, WaitDeadline Deadline, CancellationToken Cancellation)
 {
     private readonly ExecutionContext? _context = ExecutionContext.Capture();
 
@@ -15,7 +15,7 @@ internal sealed record PendingUpdate(
     public TaskCompletionSource<Exception?> Completion { get; } = new();
 
     /// <summary>The key as the last conflict returned it. Retrying from it saves a read, and so beats the processes that must read first.</summary>
-    public RangeResult? ReadFromConflict { get; set; }
+    public RangeResult? ConflictReadResult { get; set; }
 
     /// <summary>Continues the calling async method in the caller's execution context, which its function and decorators may rely on.</summary>
     public void RestoreContext()

@@ -20,7 +20,7 @@ internal sealed class RangeReadSet
     private readonly SortedDictionary<string, (KeyValue Pair, bool HasValue)> _keys = new(StringComparer.Ordinal);
 
     /// <summary>The ranges as text.</summary>
-    public IEnumerable<string> RangeDescriptions => _rangeConditions.Values.Select(static unchanged => unchanged.Keys.ToString());
+    public IEnumerable<string> RangeDescriptions => _rangeConditions.Values.Select(static condition => condition.Keys.ToString());
 
     /// <summary>The number of keys that were found in the ranges.</summary>
     public int KeyCount => _keys.Count;
@@ -36,20 +36,20 @@ internal sealed class RangeReadSet
     }
 
     /// <summary>Returns a pair that was read with its value, or null.</summary>
-    public KeyValue? Find(string key) => _keys.Count > 0 && _keys.GetValueOrDefault(Hex(KeyRange.Bytes(key))) is (var pair, true) ? pair : null;
+    public KeyValue? Find(string key) => _keys.Count > 0 && _keys.GetValueOrDefault(Hex(KeyRange.ToUtf8(key))) is (var pair, true) ? pair : null;
 
     /// <summary>Adds the conditions to a commit.</summary>
-    public Transaction AddConditions(Transaction commit)
+    public Transaction AddConditions(Transaction commitTransaction)
     {
         if (_rangeConditions.Count == 0)
-            return commit;
-        Compare[] compares = [.. commit.Compares, .. _rangeConditions.Values];
-        int groupSize = Math.Max(1, (OperationsMax - Math.Max(compares.Length, commit.Success.Count)) / 2);
+            return commitTransaction;
+        Compare[] compares = [.. commitTransaction.Compares, .. _rangeConditions.Values];
+        int groupSize = Math.Max(1, (OperationsMax - Math.Max(compares.Length, commitTransaction.Success.Count)) / 2);
         IEnumerable<Operation> deletionChecks = _keys.Values.Select(static read => KeyRange.Single(read.Pair.Key)).Chunk(groupSize)
             .Select(static keys => Operation.Nested(
                 Transaction.When([.. keys.Select(static key => Compare.Version(key).Greater(0))]).Else(
                     Operation.Range(keys[0], FutureRevisionOptions))));
-        return new Transaction(compares, [.. commit.Success, .. deletionChecks], commit.Failure);
+        return new Transaction(compares, [.. commitTransaction.Success, .. deletionChecks], commitTransaction.Failure);
     }
 
     private static string Hex(ReadOnlyMemory<byte> key) => Convert.ToHexString(key.Span);

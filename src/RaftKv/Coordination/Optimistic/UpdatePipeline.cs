@@ -9,7 +9,7 @@ namespace RaftKv.Coordination;
 /// own revision, watch event and outcome. That transaction requires the key to have the value from which the update was computed. It is therefore
 /// correct even if the previous update fails or arrives later. No await before a caller's function continues inline.
 /// </remarks>
-internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, LocalKeyLockTable keyLocks, ContentionBackoff backoff)
+internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProvider, LocalKeyLockTable keyLocks, ContentionBackoff backoff)
 {
     private const int BatchSizeMax = 128;
     private const int BatchGrowthFactor = 32;
@@ -28,13 +28,13 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
         Failed,
     }
 
-    /// <summary>Updates a key. The last call of <paramref name="compute"/> is the one that was committed.</summary>
-    public async ValueTask RunAsync(string key, Func<KeyValue?, byte[]?> compute, CancellationToken cancellationToken)
+    /// <summary>Updates a key. The last call of <paramref name="computeNewValue"/> is the one that was committed.</summary>
+    public async ValueTask RunAsync(string key, Func<KeyValue?, byte[]?> computeNewValue, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(key);
         cancellationToken.ThrowIfCancellationRequested();
-        WaitDeadline deadline = new(time, OptimisticTransactionRunner.ConflictTimeout);
-        PendingUpdate update = new(key, Interlocked.Increment(ref _lastSequenceNumber), compute, deadline, cancellationToken);
+        WaitDeadline deadline = new(timeProvider, OptimisticTransactionRunner.ConflictTimeout);
+        PendingUpdate update = new(key, Interlocked.Increment(ref _lastSequenceNumber), computeNewValue, deadline, cancellationToken);
         Enqueue(update);
         if (await update.Completion.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
             ExceptionDispatchInfo.Throw(failure);
@@ -47,7 +47,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
         {
             if (!_backlogs.TryGetValue(update.Key, out backlog))
                 _backlogs[update.Key] = backlog = new Backlog(update.Key);
-            backlog.Waiting.Enqueue(update, update.SequenceNumber);
+            backlog.WaitingUpdates.Enqueue(update, update.SequenceNumber);
         }
         Schedule(backlog);
     }
@@ -58,7 +58,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
     {
         lock (_lock)
         {
-            if (backlog.IsScheduled || backlog.Waiting.Count == 0)
+            if (backlog.IsScheduled || backlog.WaitingUpdates.Count == 0)
                 return;
             backlog.IsScheduled = true;
             backlog.ActiveBatchCount++;
@@ -70,9 +70,9 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
     {
         lock (_lock)
         {
-            while (backlog.Waiting.TryPeek(out PendingUpdate? update, out long number) && number <= sequenceNumberMax)
+            while (backlog.WaitingUpdates.TryPeek(out PendingUpdate? update, out long sequenceNumber) && sequenceNumber <= sequenceNumberMax)
             {
-                backlog.Waiting.Dequeue();
+                backlog.WaitingUpdates.Dequeue();
                 if (!update.Cancellation.IsCancellationRequested)
                     return update;
             }
@@ -85,85 +85,87 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
         using IDisposable reservation = await keyLocks.EnterAsync([backlog.Key], CancellationToken.None).ConfigureAwait(false);
         lock (_lock)
             backlog.IsScheduled = false;
-        if (Dequeue(backlog) is { } first)
+        if (Dequeue(backlog) is { } firstUpdate)
         {
             Schedule(backlog);
-            await ReadAndCommitAsync(backlog, first).InPlace();
+            await ReadAndCommitAsync(backlog, firstUpdate).InPlace();
         }
         lock (_lock)
         {
-            if (--backlog.ActiveBatchCount == 0 && backlog.Waiting.Count == 0)
+            if (--backlog.ActiveBatchCount == 0 && backlog.WaitingUpdates.Count == 0)
                 _backlogs.Remove(backlog.Key);
         }
     }
 
-    private async Task ReadAndCommitAsync(Backlog backlog, PendingUpdate first)
+    private async Task ReadAndCommitAsync(Backlog backlog, PendingUpdate firstUpdate)
     {
-        first.RestoreContext();
+        firstUpdate.RestoreContext();
         long lastSequenceNumber = Interlocked.Read(ref _lastSequenceNumber);
-        long start;
-        KeyValue? stored;
+        long startTimestamp;
+        KeyValue? storedPair;
         try
         {
-            if (await backoff.WaitAsync(first.Key, first.Cancellation).ConfigureAwait(false))
-                first.ReadFromConflict = null;
-            start = time.GetTimestamp();
-            stored = await ReadAsync(first).ConfigureAwait(false);
+            if (await backoff.WaitAsync(firstUpdate.Key, firstUpdate.Cancellation).ConfigureAwait(false))
+                firstUpdate.ConflictReadResult = null;
+            startTimestamp = timeProvider.GetTimestamp();
+            storedPair = await ReadAsync(firstUpdate).ConfigureAwait(false);
         }
         catch (Exception failure)
         {
-            Complete(first, failure);
+            Complete(firstUpdate, failure);
             // The updates that waited for this read fail with it. Otherwise their timeouts would add up during an outage.
             while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout }
-                && Dequeue(backlog, lastSequenceNumber) is { } waiting)
-                Complete(waiting, failure);
+                && Dequeue(backlog, lastSequenceNumber) is { } waitingUpdate)
+                Complete(waitingUpdate, failure);
             return;
         }
 
-        Batch batch = new() { Expected = stored };
-        List<Task<AttemptOutcome>> sent = [AttemptAsync(first, batch, isFirst: true)];
-        while (sent.Count < backlog.BatchSize && batch.Expected is not { Value.Length: > ComparedBytesMax } && Dequeue(backlog) is { } next)
-            sent.Add(AttemptAsync(next, batch, isFirst: false));
-        AttemptOutcome[] attempts = await Task.WhenAll(sent).InPlace();
+        Batch batch = new() { ExpectedPair = storedPair };
+        List<Task<AttemptOutcome>> attemptTasks = [AttemptAsync(firstUpdate, batch, isFirstInBatch: true)];
+        while (attemptTasks.Count < backlog.BatchSize && batch.ExpectedPair is not { Value.Length: > ComparedBytesMax }
+            && Dequeue(backlog) is { } nextUpdate)
+            attemptTasks.Add(AttemptAsync(nextUpdate, batch, isFirstInBatch: false));
+        AttemptOutcome[] outcomes = await Task.WhenAll(attemptTasks).InPlace();
 
         // One conflict usually fails the rest of the batch, so send less while another process keeps winning, or while requests are reordered.
-        (int commits, bool hasConflict) =
-            (attempts.Count(static attempt => attempt == AttemptOutcome.Committed), attempts.Contains(AttemptOutcome.Conflicted));
+        (int commitCount, bool hasConflict) =
+            (outcomes.Count(static attempt => attempt == AttemptOutcome.Committed), outcomes.Contains(AttemptOutcome.Conflicted));
         backlog.BatchSize = Math.Clamp(
-            hasConflict ? Math.Max(2 * commits, backlog.BatchSize / 2) : BatchGrowthFactor * backlog.BatchSize, 1, BatchSizeMax);
+            hasConflict ? Math.Max(2 * commitCount, backlog.BatchSize / 2) : BatchGrowthFactor * backlog.BatchSize, 1, BatchSizeMax);
         // A later update of this batch has replaced the value that the first one's conflict returned.
-        if (commits > 0)
-            first.ReadFromConflict = null;
-        if (commits > 0 || hasConflict)
-            backoff.RecordAttempt(first.Key, stored, start, commits);
+        if (commitCount > 0)
+            firstUpdate.ConflictReadResult = null;
+        if (commitCount > 0 || hasConflict)
+            backoff.RecordAttempt(firstUpdate.Key, storedPair, startTimestamp, commitCount);
     }
 
     // Computes and sends the update, and advances the batch's expected value, before it first yields.
-    private async Task<AttemptOutcome> AttemptAsync(PendingUpdate update, Batch batch, bool isFirst)
+    private async Task<AttemptOutcome> AttemptAsync(PendingUpdate update, Batch batch, bool isFirstInBatch)
     {
         update.RestoreContext();
-        bool isComputed = false;
+        bool isValueComputed = false;
         try
         {
-            byte[]? value = update.Compute(batch.Expected);
+            byte[]? value = update.ComputeNewValue(batch.ExpectedPair);
             update.Cancellation.ThrowIfCancellationRequested();
-            isComputed = true;
-            Transaction commit = batch.Append(KeyRange.Single(update.Key), value, isFirst);
-            if (await store.TryCommitAsync(commit, update.Cancellation).ConfigureAwait(false) is { Succeeded: false } conflict)
+            isValueComputed = true;
+            Transaction commitTransaction = batch.Append(KeyRange.Single(update.Key), value, isFirstInBatch);
+            if (await store.TryCommitAsync(commitTransaction, update.Cancellation).ConfigureAwait(false) is { Succeeded: false } conflict)
             {
-                update.ReadFromConflict = conflict.Results is [RangeResult found] ? found : null;
+                update.ConflictReadResult = conflict.Results is [RangeResult rangeResult] ? rangeResult : null;
                 return Retry(update);
             }
             Complete(update, null);
             return AttemptOutcome.Committed;
         }
-        catch (Exception) when (!isFirst && !isComputed)
+        catch (Exception) when (!isFirstInBatch && !isValueComputed)
         {
             // The function has rejected a value that may never be stored, so its exception proves nothing yet.
             _ = RecheckAsync(update);
             return AttemptOutcome.Failed;
         }
-        catch (Exception refusal) when (!isFirst && refusal is InvalidRequestException or RaftKvException { Error: RaftKvError.FormatNotActive })
+        catch (Exception refusal) when (!isFirstInBatch
+            && refusal is InvalidRequestException or RaftKvException { Error: RaftKvError.FormatNotActive })
         {
             // The conditions may be the cause. The first update of a batch does not need them.
             return Retry(update);
@@ -179,7 +181,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
     {
         try
         {
-            update.Compute(await ReadAsync(update).ConfigureAwait(false));
+            update.ComputeNewValue(await ReadAsync(update).ConfigureAwait(false));
             Retry(update);
         }
         catch (Exception failure)
@@ -190,10 +192,10 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
 
     private async ValueTask<KeyValue?> ReadAsync(PendingUpdate update)
     {
-        RangeResult found = update.ReadFromConflict
+        RangeResult rangeResult = update.ConflictReadResult
             ?? await store.RangeAsync(KeyRange.Single(update.Key), new RangeOptions(), update.Cancellation).InPlace();
-        update.ReadFromConflict = null;
-        return found.Items is [var pair] ? pair : null;
+        update.ConflictReadResult = null;
+        return rangeResult.Items is [var pair] ? pair : null;
     }
 
     private AttemptOutcome Retry(PendingUpdate update)
@@ -212,7 +214,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
         public string Key => key;
 
         /// <summary>The oldest update comes first, also after a conflict.</summary>
-        public PriorityQueue<PendingUpdate, long> Waiting { get; } = new();
+        public PriorityQueue<PendingUpdate, long> WaitingUpdates { get; } = new();
 
         /// <summary>Whether a batch is queued that has not started.</summary>
         public bool IsScheduled { get; set; }
@@ -226,20 +228,20 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Lo
     private sealed class Batch
     {
         /// <summary>The key as it will be if all updates so far commit. Its revisions are known only before the first update.</summary>
-        public KeyValue? Expected { get; set; }
+        public KeyValue? ExpectedPair { get; set; }
 
-        public Transaction Append(KeyRange key, byte[]? value, bool isFirst)
+        public Transaction Append(KeyRange key, byte[]? value, bool isFirstInBatch)
         {
-            long lease = Expected?.Lease ?? 0;
-            Compare[] conditions = isFirst || Expected is null
-                ? [Compare.ModRevision(key).Equal(Expected?.ModRevision ?? 0)]
-                : [Compare.Value(key).Equal(Expected.Value), Compare.Lease(key).Equal(lease)];
-            Expected = value is null
+            long lease = ExpectedPair?.Lease ?? 0;
+            Compare[] conditions = isFirstInBatch || ExpectedPair is null
+                ? [Compare.ModRevision(key).Equal(ExpectedPair?.ModRevision ?? 0)]
+                : [Compare.Value(key).Equal(ExpectedPair.Value), Compare.Lease(key).Equal(lease)];
+            ExpectedPair = value is null
                 ? null
                 : new KeyValue { Key = key.Start, Value = value, Lease = lease, CreateRevision = 0, ModRevision = 0, Version = 0 };
-            Transaction commit = Transaction.When(conditions)
+            Transaction commitTransaction = Transaction.When(conditions)
                 .Then(value is null ? Operation.Delete(key) : Operation.Put(key.Start, value, PutOptions.KeepingLease(lease)));
-            return isFirst ? commit.Else(Operation.Range(key)) : commit;
+            return isFirstInBatch ? commitTransaction.Else(Operation.Range(key)) : commitTransaction;
         }
     }
 }

@@ -8,10 +8,10 @@ namespace RaftKv.Coordination;
 /// <param name="context">The store.</param>
 /// <param name="folder">The folder, in which the keys sort from oldest to newest.</param>
 /// <param name="publishesClock">Whether the value is a reading of this process's clock.</param>
-/// <param name="wake">Called when the lease is lost.</param>
-internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeys.KeyFolder folder, bool publishesClock, Action wake)
+/// <param name="wakeDispatcher">Called when the lease is lost.</param>
+internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeys.KeyFolder folder, bool publishesClock, Action wakeDispatcher)
 {
-    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+    private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
     private HeldLease? _lease;
 
@@ -37,10 +37,10 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeys.KeyFol
         {
             if (!Exists)
             {
-                Revoke();
-                _lease = await context.Leases.TakeAsync(timeToLive, isRetry, CancellationToken.None).InPlace();
-                _lease.EndedToken.Register(wake);
-                Id = context.IdGenerator.Next(seenRevision, due: null);
+                RevokeInBackground();
+                _lease = await context.LeasePool.TakeAsync(timeToLive, isRetry, CancellationToken.None).InPlace();
+                _lease.EndedToken.Register(wakeDispatcher);
+                Id = context.IdGenerator.NextId(seenRevision, dueAt: null);
             }
             try
             {
@@ -49,7 +49,7 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeys.KeyFol
             }
             catch (Exception error)
             {
-                Revoke();
+                RevokeInBackground();
                 if (isRetry || error is not RaftKvException { Error: RaftKvError.LeaseNotFound })
                     throw;
             }
@@ -58,7 +58,7 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeys.KeyFol
 
     public void UpdateRank(WatchEvent change)
     {
-        if (change.Revision > Revision && folder.FindId(change.Key.Span) is { } other && string.CompareOrdinal(other, Id) < 0)
+        if (change.Revision > Revision && folder.FindId(change.Key.Span) is { } otherConsumerId && string.CompareOrdinal(otherConsumerId, Id) < 0)
             Rank += change.Current is null ? -1 : change.Current.Version == 1 ? 1 : 0;
     }
 
@@ -74,25 +74,26 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeys.KeyFol
         }
         finally
         {
-            Revoke();
+            RevokeInBackground();
         }
     }
 
     /// <summary>Called when a transaction has applied <see cref="DeleteOperation"/>.</summary>
-    public ValueTask ReturnLeaseAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.ReturnAsync(lease) : default;
+    public ValueTask ReturnLeaseAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.LeasePool.ReturnAsync(lease) : default;
 
     /// <summary>Removes the key by revoking its lease. It does not fail, and waits for at most a second.</summary>
-    public ValueTask RevokeAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.DiscardAsync(lease) : default;
+    public ValueTask RevokeAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.LeasePool.DiscardAsync(lease) : default;
 
-    private void Revoke() => _ = RevokeAsync().AsTask();
+    private void RevokeInBackground() => _ = RevokeAsync().AsTask();
 
-    private async ValueTask PutAsync(long lease)
+    private async ValueTask PutAsync(long leaseId)
     {
         WrittenAt = context.Now;
         string clockText = publishesClock ? WrittenAt.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture) : "";
-        Operation countOperation = Operation.Range(folder.Between(QueueKeys.KeyFolder.FirstId, Id), CountOnly);
-        Transaction put = Transaction.Always(Operation.Put(folder.KeyText(Id), clockText, new PutOptions { Lease = lease }), countOperation);
-        TransactionResult result = await context.Store.TryCommitAsync(put).InPlace()
+        Operation countOperation = Operation.Range(folder.Between(QueueKeys.KeyFolder.FirstId, Id), CountOnlyOptions);
+        Transaction putTransaction = Transaction.Always(
+            Operation.Put(folder.KeyText(Id), clockText, new PutOptions { Lease = leaseId }), countOperation);
+        TransactionResult result = await context.Store.TryCommitAsync(putTransaction).InPlace()
             ?? await context.Store.TransactAsync(Transaction.Always(countOperation)).InPlace();
         (Revision, Rank) = (result.Revision, ((RangeResult)result.Results[^1]).Count);
     }

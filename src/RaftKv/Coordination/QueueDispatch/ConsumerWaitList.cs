@@ -1,11 +1,11 @@
 namespace RaftKv.Coordination;
 
 /// <summary>The calls of one process that wait for an item of one queue, oldest first. It is thread-safe.</summary>
-internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
+internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatcher)
 {
     private readonly Lock _lock = new();
-    private readonly LinkedList<Consumer> _waiting = [];
-    private readonly List<Consumer> _timedOut = [];
+    private readonly LinkedList<Consumer> _waitingConsumers = [];
+    private readonly List<Consumer> _timedOutConsumers = [];
     private bool _isClosed;
 
     public int Count
@@ -13,7 +13,7 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
         get
         {
             lock (_lock)
-                return _waiting.Count;
+                return _waitingConsumers.Count;
         }
     }
 
@@ -24,8 +24,8 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
         {
             lock (_lock)
             {
-                _timedOut.RemoveAll(static consumer => consumer.Node.List is null);
-                return [.. _timedOut];
+                _timedOutConsumers.RemoveAll(static consumer => consumer.Node.List is null);
+                return [.. _timedOutConsumers];
             }
         }
     }
@@ -38,7 +38,7 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
         {
             if (_isClosed)
                 return null;
-            _waiting.AddLast(consumer.Node);
+            _waitingConsumers.AddLast(consumer.Node);
         }
         return WaitAsync(consumer, deadline);
     }
@@ -47,14 +47,14 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
     public bool TryClose()
     {
         lock (_lock)
-            return _isClosed = _waiting.Count == 0;
+            return _isClosed = _waitingConsumers.Count == 0;
     }
 
     /// <summary>Returns the oldest consumers that have the same options.</summary>
     public List<Consumer> PeekBatch(int countMax)
     {
         lock (_lock)
-            return [.. _waiting.TakeWhile(next => next.ClaimOptions == _waiting.First!.Value.ClaimOptions).Take(countMax)];
+            return [.. _waitingConsumers.TakeWhile(next => next.ClaimOptions == _waitingConsumers.First!.Value.ClaimOptions).Take(countMax)];
     }
 
     /// <summary>Defers the cancellation of consumers until <see cref="EndClaim"/>, and drops those that are already canceled.</summary>
@@ -67,12 +67,12 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
         }
     }
 
-    public void EndClaim(List<Consumer> consumers, List<ClaimedItem> claimed)
+    public void EndClaim(List<Consumer> consumers, List<ClaimedItem> claimedItems)
     {
         for (int i = 0; i < consumers.Count; i++)
         {
-            if (i < claimed.Count)
-                Complete(consumers[i], claimed[i]);
+            if (i < claimedItems.Count)
+                Complete(consumers[i], claimedItems[i]);
             lock (_lock)
                 consumers[i].IsClaiming = false;
             if (consumers[i].Token.IsCancellationRequested)
@@ -80,21 +80,21 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
         }
     }
 
-    public void Complete(Consumer consumer, ClaimedItem? claimed)
+    public void Complete(Consumer consumer, ClaimedItem? claimedItem)
     {
         if (TryRemove(consumer, evenIfClaiming: true))
-            InlineCompletion.Complete(store, () => consumer.SetResult(claimed));
+            InlineCompletion.Complete(store, () => consumer.SetResult(claimedItem));
     }
 
     public void FailAll(Exception failure)
     {
-        Consumer[] all;
+        Consumer[] allConsumers;
         lock (_lock)
         {
-            all = [.. _waiting];
-            _waiting.Clear();
+            allConsumers = [.. _waitingConsumers];
+            _waitingConsumers.Clear();
         }
-        InlineCompletion.Complete(store, () => Array.ForEach(all, consumer => consumer.SetException(failure)));
+        InlineCompletion.Complete(store, () => Array.ForEach(allConsumers, consumer => consumer.SetException(failure)));
     }
 
     private async Task<ClaimedItem?> WaitAsync(Consumer consumer, WaitDeadline deadline)
@@ -104,13 +104,13 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
         {
             while (!deadline.IsExpired && !consumer.Task.IsCompleted)
             {
-                wake();
+                wakeDispatcher();
                 await deadline.WaitAsync(timeoutToken => new ValueTask(consumer.Task.WaitAsync(timeoutToken)), CancellationToken.None).InPlace();
             }
             lock (_lock)
-                _timedOut.Add(consumer);
+                _timedOutConsumers.Add(consumer);
         }
-        wake();
+        wakeDispatcher();
         return await consumer.Task.InPlace();
     }
 
@@ -118,7 +118,7 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
     {
         if (!TryRemove(consumer, evenIfClaiming: false))
             return;
-        wake();
+        wakeDispatcher();
         InlineCompletion.Complete(store, () => consumer.SetCanceled(consumer.Token));
     }
 
@@ -128,7 +128,7 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
         {
             if (consumer.Node.List is null || (consumer.IsClaiming && !evenIfClaiming))
                 return false;
-            _waiting.Remove(consumer.Node);
+            _waitingConsumers.Remove(consumer.Node);
             return true;
         }
     }

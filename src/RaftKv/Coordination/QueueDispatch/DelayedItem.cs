@@ -2,11 +2,11 @@ namespace RaftKv.Coordination;
 
 /// <summary>An item that waits for its due time.</summary>
 /// <param name="Id">The item's ID.</param>
-/// <param name="Due">The due time.</param>
-/// <param name="Duration">The length of the delay, or null if the producer has given a date.</param>
+/// <param name="DueAt">The due time.</param>
+/// <param name="DelayDuration">The length of the delay, or null if the producer has given a date.</param>
 /// <param name="ClaimRevision">The revision of the claim that hides the item, or 0 if that claim has expired.</param>
-/// <param name="Lease">The claim's lease.</param>
-internal sealed record DelayedItem(string Id, DateTimeOffset Due, TimeSpan? Duration = null, long ClaimRevision = 0, long Lease = 0)
+/// <param name="LeaseId">The claim's lease.</param>
+internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? DelayDuration = null, long ClaimRevision = 0, long LeaseId = 0)
 {
     // The claim of a short delay expires within this time, which saves comparing the clocks.
     private static readonly TimeSpan ClaimExpiryWait = TimeSpan.FromSeconds(1);
@@ -15,12 +15,12 @@ internal sealed record DelayedItem(string Id, DateTimeOffset Due, TimeSpan? Dura
         static (left, right) => left.CheckAt == right.CheckAt ? string.CompareOrdinal(left.Id, right.Id) : left.CheckAt.CompareTo(right.CheckAt));
 
     /// <summary>When this process checks whether the item is due, by its own clock.</summary>
-    public DateTimeOffset CheckAt { get; init; } = Duration is null ? Due : Due + ClaimExpiryWait;
+    public DateTimeOffset CheckAt { get; init; } = DelayDuration is null ? DueAt : DueAt + ClaimExpiryWait;
 
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
     public static DelayedItem? FromClaim(string id, KeyValue claim) =>
         !QueueConsumerKeyMatcher.IsRunningClaim(claim.Value.Span)
-            && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
-            ? new(id, due, record.Detail == ClaimRecord.AbsoluteDateMarker ? null : due - record.Since, claim.ModRevision, claim.Lease)
+            && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } dueAt } record
+            ? new(id, dueAt, record.Detail == ClaimRecord.AbsoluteDateMarker ? null : dueAt - record.Since, claim.ModRevision, claim.Lease)
             : null;
 }

@@ -10,7 +10,7 @@ namespace RaftKv.Coordination;
 internal sealed class DelayedItemReleaser(QueueContext context, QueueKeys keys, QueueView view, ConsumerPresenceKey consumerKey)
 {
     // A wall clock can jump while a timer runs, so it is read this often. Items that become due within one interval share their requests.
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(400);
 
     // Only the first consumers are compared, so the cost does not grow with their number.
     private static readonly RangeOptions FirstConsumersOptions = new() { Limit = 9 };
@@ -18,34 +18,36 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeys keys, 
     private long? _checkedAt;
 
     /// <summary>The time until the next call of <see cref="ReleaseDueItemsAsync"/>, or null if no item is delayed.</summary>
-    public TimeSpan? TimeUntilNextCheck => view.Index.Delayed.Min?.CheckAt - context.Now is not { } remaining ? null
-        : remaining > TimeSpan.Zero && remaining < Interval ? remaining
-        : Interval;
+    public TimeSpan? TimeUntilNextCheck => view.Index.DelayedItems.Min?.CheckAt - context.Now is not { } remainingTime ? null
+        : remainingTime > TimeSpan.Zero && remainingTime < CheckInterval ? remainingTime
+        : CheckInterval;
 
     /// <returns>Whether the index has changed.</returns>
     public async ValueTask<bool> ReleaseDueItemsAsync(TimeSpan timeToLive, int batchMax, bool isUrgent)
     {
-        if (!(view.Index.Delayed.Min?.CheckAt <= context.Now) || (!isUrgent && _checkedAt is { } at && context.Time.GetElapsedTime(at) < Interval))
+        if (!(view.Index.DelayedItems.Min?.CheckAt <= context.Now)
+            || (!isUrgent && _checkedAt is { } lastCheckedAt && context.TimeProvider.GetElapsedTime(lastCheckedAt) < CheckInterval))
             return false;
         DateTimeOffset now = context.Now;
-        DelayedItem[] due = [.. view.Index.Delayed.TakeWhile(item => item.CheckAt <= now).Take(batchMax)];
-        if (!consumerKey.Exists || due.Any(item => item.Due > consumerKey.WrittenAt))
+        DelayedItem[] dueItems = [.. view.Index.DelayedItems.TakeWhile(item => item.CheckAt <= now).Take(batchMax)];
+        if (!consumerKey.Exists || dueItems.Any(item => item.DueAt > consumerKey.WrittenAt))
             await consumerKey.WriteAsync(timeToLive, view.Revision).InPlace();
-        RangeResult consumers = await context.Store.RangeAsync(keys.Consumers, FirstConsumersOptions).InPlace();
-        DateTimeOffset[] clocks = [.. consumers.Items.Select(static pair => ClaimRecord.ReadTime(pair.ValueText)).OfType<DateTimeOffset>()];
-        DateTimeOffset majorityTime = clocks.Length == 0 ? now : MajorityClock.MajorityTime(clocks);
-        DelayedItem[] dueByMajority = [.. due.Where(item => item.Due <= majorityTime)];
-        _checkedAt = dueByMajority.Length == batchMax ? null : context.Time.GetTimestamp();
+        RangeResult consumers = await context.Store.RangeAsync(keys.ConsumersRange, FirstConsumersOptions).InPlace();
+        DateTimeOffset[] consumerClockTimes =
+            [.. consumers.Items.Select(static pair => ClaimRecord.ReadTime(pair.ValueText)).OfType<DateTimeOffset>()];
+        DateTimeOffset majorityTime = consumerClockTimes.Length == 0 ? now : MajorityClock.MajorityTime(consumerClockTimes);
+        DelayedItem[] dueByMajority = [.. dueItems.Where(item => item.DueAt <= majorityTime)];
+        _checkedAt = dueByMajority.Length == batchMax ? null : context.TimeProvider.GetTimestamp();
 
-        DelayedItem[][] confirmed =
+        DelayedItem[][] confirmedItemsByLease =
             await Task.WhenAll(
-                dueByMajority.GroupBy(static item => item.Lease).Select(leaseGroup => ConfirmByLeaseAgeAsync([.. leaseGroup], now))).InPlace();
-        foreach (DelayedItem item in confirmed.SelectMany(static leaseGroup => leaseGroup))
+                dueByMajority.GroupBy(static item => item.LeaseId).Select(leaseGroup => ConfirmByLeaseAgeAsync([.. leaseGroup], now))).InPlace();
+        foreach (DelayedItem item in confirmedItemsByLease.SelectMany(static leaseGroup => leaseGroup))
             view.Index.Set(item);
-        DelayedItem[] ended = [.. confirmed.SelectMany(static leaseGroup => leaseGroup).Where(item => item.CheckAt <= now)];
-        if (ended.Length > 0)
-            await context.Store.TryCommitAsync(Transaction.Always([.. ended.Select(EndDelayOperation)])).InPlace();
-        foreach (DelayedItem item in ended)
+        DelayedItem[] itemsToRelease = [.. confirmedItemsByLease.SelectMany(static leaseGroup => leaseGroup).Where(item => item.CheckAt <= now)];
+        if (itemsToRelease.Length > 0)
+            await context.Store.TryCommitAsync(Transaction.Always([.. itemsToRelease.Select(EndDelayOperation)])).InPlace();
+        foreach (DelayedItem item in itemsToRelease)
             view.Index.Set(new ReadyItem(item.Id, Attempts: null));
         return dueByMajority.Length > 0;
     }
@@ -57,15 +59,16 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeys keys, 
     // and otherwise the item's next check is postponed. A later item can have renewed the lease, by up to a 400th of the duration (SharedLeasePool).
     private async Task<DelayedItem[]> ConfirmByLeaseAgeAsync(DelayedItem[] items, DateTimeOffset now)
     {
-        if (!items.Any(IsTimedByLease) || await context.Store.Leases.GetAsync(items[0].Lease).InPlace() is not { } lease)
+        if (!items.Any(IsTimedByLease) || await context.Store.Leases.GetAsync(items[0].LeaseId).InPlace() is not { } lease)
             return items;
-        TimeSpan age = lease.TimeToLive - lease.Remaining;
-        return [.. items.Select(item => IsTimedByLease(item) && item.Duration - age is { } remaining && remaining > item.Duration / 400
-            ? item with { CheckAt = now + remaining + Interval }
+        TimeSpan leaseAge = lease.TimeToLive - lease.Remaining;
+        return [.. items.Select(
+            item => IsTimedByLease(item) && item.DelayDuration - leaseAge is { } remainingTime && remainingTime > item.DelayDuration / 400
+            ? item with { CheckAt = now + remainingTime + CheckInterval }
             : item)];
     }
 
     // A lease does not count the time that it has spent in a backup, and etcd restarts every lease when its leader changes.
-    private bool IsTimedByLease(DelayedItem item) => item.Duration is not null && view.Revision - item.ClaimRevision < StoreRecovery.RevisionBump
+    private bool IsTimedByLease(DelayedItem item) => item.DelayDuration is not null && view.Revision - item.ClaimRevision < StoreRecovery.RevisionBump
         && StoreEnvironment.UnwrapDecorators(context.Store) is not IRemoteStore { IsPlainEtcd: true };
 }

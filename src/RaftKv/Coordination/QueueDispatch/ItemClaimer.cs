@@ -13,7 +13,7 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
 
     // Leases without a key, which are kept while consumers wait, so that a new item needs no grant.
     private readonly List<HeldLease> _leases = [];
-    private readonly string _replica = policy?.Replica ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
+    private readonly string _replicaName = policy?.ReplicaName ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
         ? $"member {member.Status.NodeId.Value}"
         : $"{Environment.MachineName}/{Environment.ProcessId}");
 
@@ -36,7 +36,9 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
     public void ReturnLeases()
     {
         foreach (HeldLease lease in _leases)
-            _ = lease.EndedToken.IsCancellationRequested ? context.Leases.DiscardAsync(lease).AsTask() : context.Leases.ReturnAsync(lease).AsTask();
+            _ = lease.EndedToken.IsCancellationRequested
+                ? context.LeasePool.DiscardAsync(lease).AsTask()
+                : context.LeasePool.ReturnAsync(lease).AsTask();
         _leases.Clear();
     }
 
@@ -57,19 +59,20 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
     public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyItem> items, int consumerCount, ConsumerPresenceKey? keyToDelete)
     {
         DateTimeOffset now = context.Now;
-        byte[] value = new ClaimRecord(QueueItemState.Running, now, now + (policy?.Timeout ?? QueueHandlerPolicy.OverdueAfter), _replica).Encode();
-        Operation[] chains = new Operation[consumerCount];
+        byte[] value = new ClaimRecord(
+            QueueItemState.Running, now, now + (policy?.Timeout ?? QueueHandlerPolicy.OverdueAfter), _replicaName).Encode();
+        Operation[] claimChains = new Operation[consumerCount];
         for (int i = 0; i < consumerCount; i++)
         {
-            chains[i] = BuildClaim(
+            claimChains[i] = BuildClaim(
                 i, new PutOptions { Lease = _leases[i].Id }, i == consumerCount - 1 && keyToDelete is not null ? [keyToDelete.DeleteOperation] : []);
         }
         (int Index, long Revision)[] outcomes;
         try
         {
             // The transaction cannot be canceled, because that could count an attempt that nobody makes.
-            Transaction claim = new([Compare.Version(keys.PausedKey).Equal(0)], chains, []);
-            TransactionResult? result = await context.Store.TryCommitAsync(claim).InPlace();
+            Transaction claimTransaction = new([Compare.Version(keys.PausedKey).Equal(0)], claimChains, []);
+            TransactionResult? result = await context.Store.TryCommitAsync(claimTransaction).InPlace();
             if (result is { Succeeded: false })
                 return null;
             outcomes = result is null ? await ReadOutcomesAsync(items, consumerCount).InPlace() : OutcomesOf(result, consumerCount);
@@ -77,9 +80,9 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
         catch (Exception error) when (error is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
         {
             // Revoking the leases releases the items, even if the transaction is applied later.
-            Task revoked = Task.WhenAll(_leases.Select(lease => context.Leases.DiscardAsync(lease).AsTask()));
+            Task revokeTask = Task.WhenAll(_leases.Select(lease => context.LeasePool.DiscardAsync(lease).AsTask()));
             _leases.Clear();
-            await revoked.InPlace();
+            await revokeTask.InPlace();
             _needsNewLeases = true;
             if (error is RaftKvException { Error: RaftKvError.LeaseNotFound })
                 return [];
@@ -90,15 +93,15 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
         return CollectClaims(items, outcomes);
 
         // The attempt is counted together with the claim, so it counts even if the consumer crashes.
-        Operation BuildClaim(int index, PutOptions putOptions, Operation[] extra)
+        Operation BuildClaim(int index, PutOptions putOptions, Operation[] extraOperations)
         {
             (string id, AttemptRecord previousAttempts) = (items[index].Id, items[index].Attempts!.Value);
             Operation[] claimWrites =
                 [Operation.Put(keys.Claims.Key(id), value, putOptions), Operation.Put(
-                    keys.Attempts.Key(id), previousAttempts.Next().Encode()), .. extra];
+                    keys.Attempts.Key(id), previousAttempts.Next().Encode()), .. extraOperations];
             return Operation.Nested(
                 new(ReadyConditions(items[index]), claimWrites, index + consumerCount < items.Count
-                    ? [BuildClaim(index + consumerCount, putOptions, extra)]
+                    ? [BuildClaim(index + consumerCount, putOptions, extraOperations)]
                     : []));
         }
     }
@@ -106,7 +109,8 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
     // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
     private static (int Index, long Revision)[] OutcomesOf(TransactionResult result, int consumerCount) => [.. result.Results.Select((chain, index) =>
     {
-        for (OperationResult? tried = chain; tried is TransactionResult { Succeeded: false } lost; tried = lost.Results.SingleOrDefault())
+        for (OperationResult? attemptResult = chain; attemptResult is TransactionResult { Succeeded: false } lostClaim; attemptResult =
+            lostClaim.Results.SingleOrDefault())
             index += consumerCount;
         return (index, result.Revision);
     })];
@@ -123,27 +127,28 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
     private List<ClaimedItem> CollectClaims(List<ReadyItem> items, (int Index, long Revision)[] outcomes)
     {
         (int consumerCount, int candidatesNeeded) = (outcomes.Length, 1);
-        List<ClaimedItem> claimed = new(consumerCount);
+        List<ClaimedItem> claimedItems = new(consumerCount);
         for (int i = consumerCount - 1; i >= 0; i--)
         {
             (int index, long revision) = outcomes[i];
             for (int lostIndex = i; lostIndex < Math.Min(index, items.Count); lostIndex += consumerCount)
-                Drop(items[lostIndex]);
+                DropCandidate(items[lostIndex]);
             candidatesNeeded = Math.Max(candidatesNeeded, index < items.Count ? (index / consumerCount) + 1 : 2 * (index / consumerCount));
             if (index >= items.Count)
                 continue;
             view.Index.Remove(items[index].Id);
-            claimed.Add(new(items[index], new WaitEntry(context.Store, context.Leases, _leases[i], keys.Claims.Key(items[index].Id), revision)));
+            claimedItems.Add(
+                new(items[index], new WaitEntry(context.Store, context.LeasePool, _leases[i], keys.Claims.Key(items[index].Id), revision)));
             _leases.RemoveAt(i);
         }
-        (IsHighlyContended, _needsNewLeases) = (claimed.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);
+        (IsHighlyContended, _needsNewLeases) = (claimedItems.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);
         CandidatesPerConsumer = Math.Min(CandidatesPerConsumerMax, Math.Max(candidatesNeeded, CandidatesPerConsumer - 1));
-        claimed.Sort(static (left, right) => ReadyItem.SortKeyComparer.Compare(left.Item, right.Item));
-        return claimed;
+        claimedItems.Sort(static (left, right) => ReadyItem.SortKeyComparer.Compare(left.Item, right.Item));
+        return claimedItems;
     }
 
     // The watch does not cover attempt records. So an item that has one is read again, in case only that record has changed.
-    private void Drop(ReadyItem item)
+    private void DropCandidate(ReadyItem item)
     {
         view.Index.Remove(item.Id);
         if (item.RecordRevision != 0)
@@ -159,7 +164,7 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
 
     private async Task AddLeaseAsync(TimeSpan timeToLive)
     {
-        HeldLease lease = await context.Leases.TakeAsync(timeToLive, _needsNewLeases, CancellationToken.None).InPlace();
+        HeldLease lease = await context.LeasePool.TakeAsync(timeToLive, _needsNewLeases, CancellationToken.None).InPlace();
         lock (_leases)
             _leases.Add(lease);
     }

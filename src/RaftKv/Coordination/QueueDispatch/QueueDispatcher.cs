@@ -31,12 +31,12 @@ internal sealed class QueueDispatcher
     private readonly QueueView _view;
     private readonly ItemClaimer _claimer;
     private readonly DelayedItemReleaser _delayedItemReleaser;
-    private readonly ConsumerPresenceKey _waitingKey;
-    private readonly ConsumerPresenceKey _handlerKey;
+    private readonly ConsumerPresenceKey _waiterPresenceKey;
+    private readonly ConsumerPresenceKey _handlerPresenceKey;
     private int _batchMax = BatchMax;
     private long _lastUsedAt;
-    private (string? Id, long Since) _firstReady;
-    private bool _isStale;
+    private (string? Id, long Since) _firstReadyItem;
+    private bool _isViewStale;
     private volatile bool _isStopping;
 
     /// <param name="context">The store.</param>
@@ -44,23 +44,23 @@ internal sealed class QueueDispatcher
     /// <param name="policy">A hosted handler's policy, with which the loop runs until it is stopped. Otherwise the loop ends when idle.</param>
     public QueueDispatcher(QueueContext context, QueueKeys keys, QueueHandlerPolicy? policy)
     {
-        (_context, _keys, _policy, _lastUsedAt) = (context, keys, policy, context.Time.GetTimestamp());
-        _signal = new WakeSignal(context.Store, context.Time);
+        (_context, _keys, _policy, _lastUsedAt) = (context, keys, policy, context.TimeProvider.GetTimestamp());
+        _signal = new WakeSignal(context.Store, context.TimeProvider);
         _view = new QueueView(context.Store, keys, _signal.Set, OnConsumerChanged);
         _claimer = new ItemClaimer(context, keys, _view, policy);
-        _waitingKey = new ConsumerPresenceKey(context, keys.WaitingProcesses, publishesClock: policy is null, _signal.Set);
-        _handlerKey = new ConsumerPresenceKey(context, keys.Handlers, publishesClock: true, _signal.Set);
-        _delayedItemReleaser = new DelayedItemReleaser(context, keys, _view, policy is null ? _waitingKey : _handlerKey);
+        _waiterPresenceKey = new ConsumerPresenceKey(context, keys.WaitingProcesses, publishesClock: policy is null, _signal.Set);
+        _handlerPresenceKey = new ConsumerPresenceKey(context, keys.Handlers, publishesClock: true, _signal.Set);
+        _delayedItemReleaser = new DelayedItemReleaser(context, keys, _view, policy is null ? _waiterPresenceKey : _handlerPresenceKey);
         Consumers = new ConsumerWaitList(context.Store, _signal.Set);
     }
 
     public ConsumerWaitList Consumers { get; }
 
     /// <summary>The ID under which a hosted handler is registered.</summary>
-    public string HandlerId => _handlerKey.Id;
+    public string HandlerId => _handlerPresenceKey.Id;
 
     /// <summary>Called when this process has made an item ready, so that its next claim does not pass over that item.</summary>
-    public void Invalidate() => Volatile.Write(ref _isStale, true);
+    public void InvalidateView() => Volatile.Write(ref _isViewStale, true);
 
     public void Wake() => _signal.Set();
 
@@ -75,8 +75,8 @@ internal sealed class QueueDispatcher
     public async Task RunAsync()
     {
         TraceSuppressor.Suppress();
-        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
-        while (!((_isStopping || (_policy is null && _context.Time.GetElapsedTime(_lastUsedAt) >= IdleTimeout)) && Consumers.TryClose()))
+        using SpaceReserveScope reserveScope = new(SpaceReserveUse.CleanupStep);
+        while (!((_isStopping || (_policy is null && _context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout)) && Consumers.TryClose()))
         {
             TimeSpan? pause = TimeSpan.Zero;
             try
@@ -102,14 +102,14 @@ internal sealed class QueueDispatcher
         }
         _view.Dispose();
         _claimer.ReturnLeases();
-        await Task.WhenAll(_waitingKey.RevokeAsync().AsTask(), _handlerKey.RevokeAsync().AsTask()).InPlace();
+        await Task.WhenAll(_waiterPresenceKey.RevokeAsync().AsTask(), _handlerPresenceKey.RevokeAsync().AsTask()).InPlace();
     }
 
     private static TimeSpan? ShorterOf(TimeSpan? first, TimeSpan? second) => first is null || second < first ? second : first;
 
     private void OnConsumerChanged(WatchEvent change)
     {
-        _waitingKey.UpdateRank(change);
+        _waiterPresenceKey.UpdateRank(change);
         if (change.Current is null && _keys.Handlers.FindId(change.Key.Span) is not null)
             _policy?.OnHandlerLeft();
     }
@@ -117,9 +117,9 @@ internal sealed class QueueDispatcher
     // Only a new consumer ends the pause early, because the failure itself may have set the signal.
     private async ValueTask PauseAfterFailureAsync()
     {
-        for (WaitDeadline pause = new(_context.Time, RetryInterval); !_isStopping && Consumers.Count == 0
-            && pause.Remaining is { Ticks: > 0 } remaining;)
-            await _signal.WaitAsync(remaining).InPlace();
+        for (WaitDeadline pauseDeadline = new(_context.TimeProvider, RetryInterval); !_isStopping && Consumers.Count == 0
+            && pauseDeadline.Remaining is { Ticks: > 0 } remainingTime;)
+            await _signal.WaitAsync(remainingTime).InPlace();
     }
 
     // Returns how long to wait for a signal: zero to continue immediately, or null for no limit.
@@ -127,34 +127,36 @@ internal sealed class QueueDispatcher
     {
         _view.Update();
         List<Consumer> batch = Consumers.PeekBatch(_batchMax);
-        Consumer[] expired = Consumers.TimedOutConsumers;
+        Consumer[] expiredConsumers = Consumers.TimedOutConsumers;
         if (batch.Count == 0)
         {
             _claimer.ReturnLeases();
-            await _waitingKey.DeleteAsync().InPlace();
+            await _waiterPresenceKey.DeleteAsync().InPlace();
             if (_policy is null)
                 return IdleTimeout;
         }
-        _lastUsedAt = _context.Time.GetTimestamp();
+        _lastUsedAt = _context.TimeProvider.GetTimestamp();
         TimeSpan timeToLive = _policy?.Options.TimeToLive ?? batch[0].ClaimOptions.TimeToLive;
         TimeSpan? timeUntilSkipsEnd = _policy?.ExpireSkips();
-        if (Interlocked.Exchange(ref _isStale, false))
+        if (Interlocked.Exchange(ref _isViewStale, false))
             await CatchUpAsync(timeToLive).InPlace();
-        (List<ReadyItem> items, TimeSpan? timeUntilStallEnd) = await SelectCandidatesAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
-        if (_policy is not null && !_handlerKey.Exists)
-            await _handlerKey.WriteAsync(timeToLive, _view.Revision).InPlace();
-        bool hasEndedDelays = await _delayedItemReleaser.ReleaseDueItemsAsync(timeToLive, _batchMax, isUrgent: expired.Length > 0).InPlace();
-        if (hasEndedDelays)
-            (items, timeUntilStallEnd) = await SelectCandidatesAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
+        (List<ReadyItem> items, TimeSpan? timeUntilStallEnd) = await SelectCandidatesAsync(
+            batch.Count, mayDefer: expiredConsumers.Length == 0).InPlace();
+        if (_policy is not null && !_handlerPresenceKey.Exists)
+            await _handlerPresenceKey.WriteAsync(timeToLive, _view.Revision).InPlace();
+        bool hasReleasedDelayedItems = await _delayedItemReleaser.ReleaseDueItemsAsync(
+            timeToLive, _batchMax, isUrgent: expiredConsumers.Length > 0).InPlace();
+        if (hasReleasedDelayedItems)
+            (items, timeUntilStallEnd) = await SelectCandidatesAsync(batch.Count, mayDefer: expiredConsumers.Length == 0).InPlace();
 
         if (batch.Count > 0 && items.Count > 0)
             await ClaimAsync(batch, items).InPlace();
-        else if (hasEndedDelays)
+        else if (hasReleasedDelayedItems)
             return TimeSpan.Zero;
-        else if (expired.Length > 0)
-            await TimeOutConsumersAsync(expired, timeToLive).InPlace();
-        else if (batch.Count > 0 && !_waitingKey.Exists)
-            await _waitingKey.WriteAsync(timeToLive, _view.Revision).InPlace();
+        else if (expiredConsumers.Length > 0)
+            await TimeOutConsumersAsync(expiredConsumers, timeToLive).InPlace();
+        else if (batch.Count > 0 && !_waiterPresenceKey.Exists)
+            await _waiterPresenceKey.WriteAsync(timeToLive, _view.Revision).InPlace();
         else
         {
             await _claimer.ReserveLeasesAsync(Math.Min(batch.Count, IdleLeasesMax), timeToLive).InPlace();
@@ -165,82 +167,84 @@ internal sealed class QueueDispatcher
 
     // A process leaves one item to each process that has waited longer, so that a new item does not cost a transaction in every process. If the first
     // item stays ready, those processes may have crashed. Each further StallTime then doubles the number of processes that try that item.
-    private async ValueTask<(List<ReadyItem> Items, TimeSpan? StallEnd)> SelectCandidatesAsync(int consumers, bool mayDefer)
+    private async ValueTask<(List<ReadyItem> Items, TimeSpan? StallEnd)> SelectCandidatesAsync(int consumerCount, bool mayDefer)
     {
-        int waitersAhead = mayDefer && _waitingKey.Exists && _waitingKey.Rank >= CompetingProcessesMax ? (int)_waitingKey.Rank : 0;
-        int count = Math.Max(1, consumers * Math.Min(_claimer.CandidatesPerConsumer, _batchMax));
+        int waitersAhead = mayDefer && _waiterPresenceKey.Exists && _waiterPresenceKey.Rank >= CompetingProcessesMax
+            ? (int)_waiterPresenceKey.Rank
+            : 0;
+        int count = Math.Max(1, consumerCount * Math.Min(_claimer.CandidatesPerConsumer, _batchMax));
         List<ReadyItem> items = await _view.FindReadyItemsAsync(waitersAhead + count, _batchMax, _policy is null ? null : _policy.Accepts).InPlace();
         if (_view.IsPaused || items.Count == 0)
             return ([], null);
-        if (_policy is not null && items.Find(QueueHandlerPolicy.MayHaveCausedCrash) is { } suspect)
-            items.RemoveAll(item => item != suspect && QueueHandlerPolicy.MayHaveCausedCrash(item));
+        if (_policy is not null && items.Find(QueueHandlerPolicy.MayHaveCausedCrash) is { } crashSuspectItem)
+            items.RemoveAll(item => item != crashSuspectItem && QueueHandlerPolicy.MayHaveCausedCrash(item));
         if (waitersAhead == 0)
             return (items, null);
-        if (_firstReady.Id != items[0].Id)
-            _firstReady = (items[0].Id, _context.Time.GetTimestamp());
-        TimeSpan remaining = (StallTime * BitOperations.Log2((uint)waitersAhead)) - _context.Time.GetElapsedTime(_firstReady.Since);
-        return remaining > TimeSpan.Zero ? ([.. items.Skip(waitersAhead)], remaining) : ([.. items.Take(count)], null);
+        if (_firstReadyItem.Id != items[0].Id)
+            _firstReadyItem = (items[0].Id, _context.TimeProvider.GetTimestamp());
+        TimeSpan remainingTime = (StallTime * BitOperations.Log2((uint)waitersAhead)) - _context.TimeProvider.GetElapsedTime(_firstReadyItem.Since);
+        return remainingTime > TimeSpan.Zero ? ([.. items.Skip(waitersAhead)], remainingTime) : ([.. items.Take(count)], null);
     }
 
     private async ValueTask ClaimAsync(List<Consumer> batch, List<ReadyItem> items)
     {
         (TimeSpan timeToLive, int? attemptsMax) = batch[0].ClaimOptions;
-        if (items.Find(item => item.Attempts?.Count >= attemptsMax) is { } exhausted)
+        if (items.Find(item => item.Attempts?.Count >= attemptsMax) is { } exhaustedItem)
         {
-            await _claimer.DeadLetterAsync(exhausted).InPlace();
+            await _claimer.DeadLetterAsync(exhaustedItem).InPlace();
             return;
         }
         batch = batch.Count > items.Count ? batch[..items.Count] : batch;
         await _claimer.ReserveLeasesAsync(batch.Count, timeToLive).InPlace();
-        List<ClaimedItem>? claimed = null;
+        List<ClaimedItem>? claimedItems = null;
         Consumers.BeginClaim(batch);
         try
         {
             if (batch.Count == 0)
                 return;
-            ConsumerPresenceKey? keyToDelete = _waitingKey.Exists && batch.Count == Consumers.Count ? _waitingKey : null;
-            claimed = await _claimer.ClaimAsync(
+            ConsumerPresenceKey? keyToDelete = _waiterPresenceKey.Exists && batch.Count == Consumers.Count ? _waiterPresenceKey : null;
+            claimedItems = await _claimer.ClaimAsync(
                 items[..Math.Min(items.Count, batch.Count * _claimer.CandidatesPerConsumer)], batch.Count, keyToDelete).InPlace();
             if (_policy is not null)
-                claimed?.ForEach(_policy.RecordClaim);
+                claimedItems?.ForEach(_policy.RecordClaim);
         }
         finally
         {
-            Consumers.EndClaim(batch, claimed ?? []);
+            Consumers.EndClaim(batch, claimedItems ?? []);
         }
         // The view has missed a pause or many claims. Catching up also gives this process a rank, which spreads a crowd over different items.
-        if (claimed is null || _claimer.IsHighlyContended)
-            Invalidate();
+        if (claimedItems is null || _claimer.IsHighlyContended)
+            InvalidateView();
     }
 
     // A consumer gets null only from a view that is at least as new as its timeout.
-    private async ValueTask TimeOutConsumersAsync(Consumer[] expired, TimeSpan timeToLive)
+    private async ValueTask TimeOutConsumersAsync(Consumer[] expiredConsumers, TimeSpan timeToLive)
     {
-        Consumer[] timedOut = Array.FindAll(expired, static consumer => consumer.HasCurrentView);
-        if (timedOut.Length == 0)
+        Consumer[] timedOutConsumers = Array.FindAll(expiredConsumers, static consumer => consumer.HasCurrentView);
+        if (timedOutConsumers.Length == 0)
         {
             await CatchUpAsync(timeToLive).InPlace();
-            Array.ForEach(expired, static consumer => consumer.HasCurrentView = true);
+            Array.ForEach(expiredConsumers, static consumer => consumer.HasCurrentView = true);
             return;
         }
-        if (timedOut.Length == Consumers.Count)
-            await _waitingKey.DeleteAsync().InPlace();
-        Array.ForEach(timedOut, consumer => Consumers.Complete(consumer, claimed: null));
+        if (timedOutConsumers.Length == Consumers.Count)
+            await _waiterPresenceKey.DeleteAsync().InPlace();
+        Array.ForEach(timedOutConsumers, consumer => Consumers.Complete(consumer, claimedItem: null));
     }
 
     // A watch does not report that nothing has changed. So this writes a watched key, and waits until the watch reports that write.
     private async ValueTask CatchUpAsync(TimeSpan timeToLive)
     {
-        RangeResult items = await _context.Store.RangeAsync(_keys.Items.All, new RangeOptions { CountOnly = true }).InPlace();
+        RangeResult itemCountResult = await _context.Store.RangeAsync(_keys.Items.AllKeys, new RangeOptions { CountOnly = true }).InPlace();
         _view.Update();
-        if ((items.Count == 0 && _view.Index.Ready.Count == 0) || _view.Revision == 0 || _view.Revision >= items.Revision)
+        if ((itemCountResult.Count == 0 && _view.Index.ReadyItems.Count == 0) || _view.Revision == 0 || _view.Revision >= itemCountResult.Revision)
             return;
-        await _waitingKey.WriteAsync(timeToLive, items.Revision).InPlace();
-        WaitDeadline deadline = new(_context.Time, RetryInterval);
-        for (_view.Update(); _view.Revision != 0 && _view.Revision < items.Revision; _view.Update())
+        await _waiterPresenceKey.WriteAsync(timeToLive, itemCountResult.Revision).InPlace();
+        WaitDeadline deadline = new(_context.TimeProvider, RetryInterval);
+        for (_view.Update(); _view.Revision != 0 && _view.Revision < itemCountResult.Revision; _view.Update())
         {
-            if (deadline.Remaining is { Ticks: > 0 } remaining)
-                await _signal.WaitAsync(remaining).InPlace();
+            if (deadline.Remaining is { Ticks: > 0 } remainingTime)
+                await _signal.WaitAsync(remainingTime).InPlace();
             else
                 _view.Reset();
         }

@@ -1,8 +1,8 @@
 namespace RaftKv.Coordination;
 
 /// <summary>What a hosted handler adds to a plain consumer: its description, and the items that it does not take now. It is thread-safe.</summary>
-/// <param name="time">The clock for timers.</param>
-internal sealed class QueueHandlerPolicy(TimeProvider time)
+/// <param name="timeProvider">The clock for timers.</param>
+internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
 {
     /// <summary>How long an attempt without a timeout may run before it is reported.</summary>
     public static readonly TimeSpan OverdueAfter = TimeSpan.FromMinutes(15);
@@ -14,13 +14,13 @@ internal sealed class QueueHandlerPolicy(TimeProvider time)
     private static readonly TimeSpan SkipTimeMax = TimeSpan.FromMinutes(5);
 
     private readonly Lock _lock = new();
-    private readonly HashSet<string> _skipped = [];
+    private readonly HashSet<string> _skippedItemIds = [];
     private WaitDeadline? _skipDeadline;
     private volatile WaitEntry? _crashSuspectClaim;
 
     public required TakeOptions Options { get; init; }
 
-    public required string Replica { get; init; }
+    public required string ReplicaName { get; init; }
 
     public required TimeSpan? Timeout { get; init; }
 
@@ -33,25 +33,26 @@ internal sealed class QueueHandlerPolicy(TimeProvider time)
     public bool Accepts(ReadyItem item)
     {
         lock (_lock)
-            return !_skipped.Contains(item.Id) && !(MayHaveCausedCrash(item) && _crashSuspectClaim is { Released.IsCompleted: false });
+            return !_skippedItemIds.Contains(item.Id) && !(MayHaveCausedCrash(item) && _crashSuspectClaim is { ReleasedTask.IsCompleted: false });
     }
 
-    public void RecordClaim(ClaimedItem claimed) => _crashSuspectClaim = MayHaveCausedCrash(claimed.Item) ? claimed.Claim : _crashSuspectClaim;
+    public void RecordClaim(ClaimedItem claimedItem) =>
+        _crashSuspectClaim = MayHaveCausedCrash(claimedItem.Item) ? claimedItem.Claim : _crashSuspectClaim;
 
     /// <summary>Leaves an item to the other replicas for a while.</summary>
-    public void Skip(string id)
+    public void SkipItem(string id)
     {
         lock (_lock)
         {
-            _skipped.Add(id);
-            _skipDeadline ??= new WaitDeadline(time, SkipTimeMax);
+            _skippedItemIds.Add(id);
+            _skipDeadline ??= new WaitDeadline(timeProvider, SkipTimeMax);
         }
     }
 
     public void OnHandlerLeft()
     {
         lock (_lock)
-            _skipDeadline = _skipDeadline?.Remaining > RestartGracePeriod ? new WaitDeadline(time, RestartGracePeriod) : _skipDeadline;
+            _skipDeadline = _skipDeadline?.Remaining > RestartGracePeriod ? new WaitDeadline(timeProvider, RestartGracePeriod) : _skipDeadline;
     }
 
     /// <summary>Ends the skips if their time has passed. Otherwise returns the time until they end.</summary>
@@ -59,9 +60,9 @@ internal sealed class QueueHandlerPolicy(TimeProvider time)
     {
         lock (_lock)
         {
-            if (_skipDeadline?.Remaining is { Ticks: > 0 } remaining)
-                return remaining;
-            _skipped.Clear();
+            if (_skipDeadline?.Remaining is { Ticks: > 0 } remainingTime)
+                return remainingTime;
+            _skippedItemIds.Clear();
             _skipDeadline = null;
             return null;
         }

@@ -9,13 +9,13 @@ namespace RaftKv.Coordination;
 /// The copy may be out of date, because every claim is conditional. It must not miss an item, so an item is dropped only on evidence that it is gone
 /// or has a claim. The watch then reports the deletion of that claim.
 /// </remarks>
-internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wake, Action<WatchEvent> consumerChanged) : IDisposable
+internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wakeDispatcher, Action<WatchEvent> onConsumerChanged) : IDisposable
 {
     private const int PageSizeMin = 16;
     private const int PageSizeMax = 512;
 
     // Beyond this many ready items, new items are not kept, and are read when they are needed.
-    private const int ReadyMax = 2048;
+    private const int ReadyItemsMax = 2048;
 
     // The items that consumers of earlier releases hold. Their completions can leave records behind.
     private readonly HashSet<string> _legacyClaims = [];
@@ -80,29 +80,30 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     {
         while (true)
         {
-            List<ReadyItem> found = [];
-            foreach (ReadyItem item in Index.Ready)
+            List<ReadyItem> readyItems = [];
+            foreach (ReadyItem item in Index.ReadyItems)
             {
-                if (found.Count == count || string.CompareOrdinal(item.SortKey, _firstUnreadId) >= 0)
+                if (readyItems.Count == count || string.CompareOrdinal(item.SortKey, _firstUnreadId) >= 0)
                     break;
                 if (accepts?.Invoke(item) != false)
-                    found.Add(item);
+                    readyItems.Add(item);
             }
-            if (found.Exists(static item => item.Attempts is null))
-                await ReadRecordsAsync([.. Index.Ready.Where(static item => item.Attempts is null).Take(batchMax)]).InPlace();
-            else if (found.Count < count && _firstUnreadId != QueueKeys.KeyFolder.EndId)
+            if (readyItems.Exists(static item => item.Attempts is null))
+                await ReadRecordsAsync([.. Index.ReadyItems.Where(static item => item.Attempts is null).Take(batchMax)]).InPlace();
+            else if (readyItems.Count < count && _firstUnreadId != QueueKeys.KeyFolder.EndId)
                 await ReadPageAsync().InPlace();
             else
-                return found;
+                return readyItems;
         }
     }
 
     private void RecordChange(WatchEvent change)
     {
-        if (keys.Items.FindId(change.Key.Span) is { } item)
+        if (keys.Items.FindId(change.Key.Span) is { } itemId)
         {
             if (change.Current is null or { Version: 1 })
-                _changes[item] = _changes.GetValueOrDefault(item) | (change.Current is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut);
+                _changes[itemId] =
+                    _changes.GetValueOrDefault(itemId) | (change.Current is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut);
         }
         else if (keys.Claims.FindId(change.Key.Span) is { } claimedId)
         {
@@ -117,15 +118,15 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         }
         else
         {
-            consumerChanged(change);
+            onConsumerChanged(change);
         }
     }
 
     private void RecordClaim(string id, KeyValue claim)
     {
         Index.Remove(id);
-        if (DelayedItem.FromClaim(id, claim) is { } delayed)
-            Index.Set(delayed);
+        if (DelayedItem.FromClaim(id, claim) is { } delayedItem)
+            Index.Set(delayedItem);
         else if (claim.Value.IsEmpty && ClaimRecord.Read(claim).State == QueueItemState.Running)
             _legacyClaims.Add(id);
     }
@@ -144,7 +145,7 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
                 continue;
             if (changes != ItemChangeFlags.ItemPut)
                 Index.Set(new ReadyItem(id, Attempts: null));
-            else if (Index.Ready.Count < ReadyMax)
+            else if (Index.ReadyItems.Count < ReadyItemsMax)
                 Index.Set(ReadyItem.NeverDelivered(id));
             else
                 _firstUnreadId = id;
@@ -157,62 +158,63 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         QueueKeys.KeyFolder[] folders = [keys.Items, keys.Claims, keys.Attempts];
         IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
             folder.Between(_firstUnreadId, QueueKeys.KeyFolder.EndId), new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
-        TransactionResult read = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.PausedKey)])).InPlace();
-        RangeResult[] pages = [.. read.Results.Cast<RangeResult>()];
+        TransactionResult readResult = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.PausedKey)])).InPlace();
+        RangeResult[] pages = [.. readResult.Results.Cast<RangeResult>()];
         // Before this ID, the pages have all keys of every item.
-        string end = folders.Zip(
+        string endId = folders.Zip(
             pages, static (folder, page) => page.More ? QueueKeys.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeys.KeyFolder.EndId)
             .Min(StringComparer.Ordinal)!;
-        HashSet<string> items = [.. pages[0].Items.Select(keys.Items.IdOf)];
+        HashSet<string> itemIds = [.. pages[0].Items.Select(keys.Items.IdOf)];
         Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keys.Claims.IdOf);
-        HashSet<string> records = [.. pages[2].Items.Select(keys.Attempts.IdOf)];
-        foreach (string id in items.Union(claims.Keys).Union(records.Select(QueueKeys.ItemIdOf)))
+        HashSet<string> attemptRecordIds = [.. pages[2].Items.Select(keys.Attempts.IdOf)];
+        foreach (string id in itemIds.Union(claims.Keys).Union(attemptRecordIds.Select(QueueKeys.ItemIdOf)))
         {
-            if (string.CompareOrdinal(id, end) >= 0 || !QueueItemId.IsValid(id))
+            if (string.CompareOrdinal(id, endId) >= 0 || !QueueItemId.IsValid(id))
                 continue;
-            if (items.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
+            if (itemIds.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
                 RecordClaim(id, claim);
-            else if (items.Contains(id) && !records.Contains(id) && !records.Contains(id + QueueKeys.DateSuffix))
+            else if (itemIds.Contains(id) && !attemptRecordIds.Contains(id) && !attemptRecordIds.Contains(id + QueueKeys.DateSuffix))
                 Index.Set(ReadyItem.NeverDelivered(id));
             else
                 Index.Set(new ReadyItem(id, Attempts: null));
         }
-        (_firstUnreadId, _pageSize) = (end, Math.Min(2 * _pageSize, PageSizeMax));
+        (_firstUnreadId, _pageSize) = (endId, Math.Min(2 * _pageSize, PageSizeMax));
         if (_watch is null)
-            (Revision, IsPaused, _watch) = (read.Revision, pages[3].Count > 0, new QueueWatch(store, keys.WatchedRange, read.Revision, wake));
+            (Revision, IsPaused, _watch) =
+                (readResult.Revision, pages[3].Count > 0, new QueueWatch(store, keys.WatchedRange, readResult.Revision, wakeDispatcher));
     }
 
     // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
     private async ValueTask ReadRecordsAsync(ReadyItem[] unreadItems)
     {
-        RangeOptions countOnly = new() { CountOnly = true };
+        RangeOptions countOnlyOptions = new() { CountOnly = true };
         Operation[] reads = [.. unreadItems.SelectMany(item => (Operation[])
         [
-            Operation.Range(keys.Items.SingleKeyRange(item.Id), countOnly), Operation.Range(keys.Claims.SingleKeyRange(item.Id)),
+            Operation.Range(keys.Items.SingleKeyRange(item.Id), countOnlyOptions), Operation.Range(keys.Claims.SingleKeyRange(item.Id)),
             Operation.Range(keys.AttemptRecordRange(item.Id)),
         ])];
-        TransactionResult read = await store.TransactAsync(Transaction.Always(reads)).InPlace();
-        List<Operation> cleanup = [];
-        foreach (((string id, _, _), RangeResult[] found) in unreadItems.Zip(read.Results.Cast<RangeResult>().Chunk(3)))
+        TransactionResult readResult = await store.TransactAsync(Transaction.Always(reads)).InPlace();
+        List<Operation> cleanupOperations = [];
+        foreach (((string id, _, _), RangeResult[] rangeResults) in unreadItems.Zip(readResult.Results.Cast<RangeResult>().Chunk(3)))
         {
             Index.Remove(id);
-            KeyValue? record = found[2].Items.FirstOrDefault(pair => keys.Attempts.IdOf(pair) == id);
-            if (found[0].Count == 0)
+            KeyValue? record = rangeResults[2].Items.FirstOrDefault(pair => keys.Attempts.IdOf(pair) == id);
+            if (rangeResults[0].Count == 0)
             {
-                if (found[1].Count + found[2].Count > 0)
+                if (rangeResults[1].Count + rangeResults[2].Count > 0)
                 {
-                    cleanup.Add(
+                    cleanupOperations.Add(
                         Operation.Nested(Transaction.When(Compare.Version(keys.Items.SingleKeyRange(id)).Equal(0)).Then(keys.RemoveOperations(id))));
                 }
             }
-            else if (found[1].Items is [var claim])
+            else if (rangeResults[1].Items is [var claim])
                 RecordClaim(id, claim);
-            else if (found[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeys.DateSuffix) && QueueItemId.DueTimeOf(id) is { } due)
+            else if (rangeResults[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeys.DateSuffix) && QueueItemId.DueTimeOf(id) is { } due)
                 Index.Set(new DelayedItem(id, due));
             else
                 Index.Set(new ReadyItem(id, AttemptRecord.Read(record), record?.ModRevision ?? 0));
         }
-        if (cleanup.Count > 0)
-            await store.TryCommitAsync(Transaction.Always(cleanup)).InPlace();
+        if (cleanupOperations.Count > 0)
+            await store.TryCommitAsync(Transaction.Always(cleanupOperations)).InPlace();
     }
 }

@@ -13,15 +13,15 @@ internal sealed class QueueWatch : IDisposable
     private readonly ConcurrentQueue<WatchBatch> _batches = new();
 
     [SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and the watch may still use its token.")]
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly IKeyValueStore _store;
     private long _pendingBytes;
     private volatile bool _hasEnded;
 
-    public QueueWatch(IKeyValueStore store, KeyRange range, long afterRevision, Action wake)
+    public QueueWatch(IKeyValueStore store, KeyRange range, long afterRevision, Action wakeDispatcher)
     {
         _store = store;
-        _ = RunAsync(range, afterRevision, wake);
+        _ = RunAsync(range, afterRevision, wakeDispatcher);
     }
 
     public bool HasEnded => _hasEnded;
@@ -36,22 +36,23 @@ internal sealed class QueueWatch : IDisposable
         return batch;
     }
 
-    public void Dispose() => InlineCompletion.Complete(_store, _stop.Cancel);
+    public void Dispose() => InlineCompletion.Complete(_store, _stopSource.Cancel);
 
     private static long SizeOf(WatchBatch batch) => batch.Events.Sum(static change => (long)change.Key.Length + (change.Current?.Value.Length ?? 0));
 
-    private async Task RunAsync(KeyRange range, long afterRevision, Action wake)
+    private async Task RunAsync(KeyRange range, long afterRevision, Action wakeDispatcher)
     {
         try
         {
             IAsyncEnumerator<WatchBatch> changes =
-                _store.WatchAsync(range, new WatchOptions { FromRevision = afterRevision + 1 }, _stop.Token).GetAsyncEnumerator(_stop.Token);
+                _store.WatchAsync(range, new WatchOptions { FromRevision = afterRevision + 1 }, _stopSource.Token)
+                    .GetAsyncEnumerator(_stopSource.Token);
             try
             {
                 while (await changes.MoveNextAsync().InPlace() && Interlocked.Add(ref _pendingBytes, SizeOf(changes.Current)) < PendingBytesMax)
                 {
                     _batches.Enqueue(changes.Current);
-                    wake();
+                    wakeDispatcher();
                 }
             }
             finally
@@ -61,11 +62,11 @@ internal sealed class QueueWatch : IDisposable
         }
         catch (Exception failure)
         {
-            Failure = failure is ObjectDisposedException closed
-                ? KeyChangeWaiter.StoreClosedError(closed)
+            Failure = failure is ObjectDisposedException disposedError
+                ? KeyChangeWaiter.StoreClosedError(disposedError)
                 : failure is CompactedException ? null : failure;
         }
         _hasEnded = true;
-        wake();
+        wakeDispatcher();
     }
 }

@@ -218,7 +218,7 @@ public sealed class Queues
         int? attemptsMax = (waitOptions as TakeOptions)?.AttemptsMax;
         CoordinationRules.ValidateOptions(waitOptions);
         CoordinationRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
-        WaitDeadline deadline = new(_context.Time, waitOptions.WaitTimeout);
+        WaitDeadline deadline = new(_context.TimeProvider, waitOptions.WaitTimeout);
         while (true)
         {
             if (!_consumers.TryGetValue(name, out QueueConsumer? consumer))
@@ -289,10 +289,10 @@ public sealed class Queues
         QueueKeys keys = new(name);
         // Later dead letters are ignored, so that the enumeration ends even while items keep failing.
         long startRevision = 0;
-        for (KeyRange? remaining = keys.DeadLetters.All; remaining is not null;)
+        for (KeyRange? remainingRange = keys.DeadLetters.AllKeys; remainingRange is not null;)
         {
             RangeOptions pageOptions = new() { Limit = DeadLettersPerPage, ModRevisionMax = startRevision };
-            RangeResult page = await _store.RangeAsync(remaining, pageOptions, cancellationToken).ConfigureAwait(false);
+            RangeResult page = await _store.RangeAsync(remainingRange, pageOptions, cancellationToken).ConfigureAwait(false);
             startRevision = startRevision == 0 ? page.Revision : startRevision;
             foreach (KeyValue record in page.Items)
             {
@@ -300,7 +300,7 @@ public sealed class Queues
                 if (QueueItemId.IsValid(id) && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
                     yield return new DeadLetter(id, item.Value, AttemptRecord.Read(record));
             }
-            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
+            remainingRange = page.More ? remainingRange.After(page.Items[^1].Key) : null;
         }
     }
 
@@ -352,7 +352,7 @@ public sealed class Queues
     private async ValueTask<T> MakeReadyAsync<T>(string name, Func<QueueEditor, ValueTask<T>> change)
     {
         T result = await change(CreateEditor(name)).InPlace();
-        _consumers.GetValueOrDefault(name)?.Dispatcher.Invalidate();
+        _consumers.GetValueOrDefault(name)?.Dispatcher.InvalidateView();
         return result;
     }
 }

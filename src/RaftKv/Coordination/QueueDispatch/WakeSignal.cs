@@ -1,7 +1,7 @@
 namespace RaftKv.Coordination;
 
 /// <summary>Wakes a loop. A signal that arrives while the loop is working ends its next wait.</summary>
-internal sealed class WakeSignal(IKeyValueStore store, TimeProvider time)
+internal sealed class WakeSignal(IKeyValueStore store, TimeProvider timeProvider)
 {
     private TaskCompletionSource _signal = new();
 
@@ -19,8 +19,8 @@ internal sealed class WakeSignal(IKeyValueStore store, TimeProvider time)
         if (!_signal.Task.IsCompleted)
         {
             // Timers round down to milliseconds, which would make the loop spin just before a deadline.
-            using ITimer? timer = timeout + TimeSpan.FromMilliseconds(1) is { } due
-                ? time.CreateTimer(static signal => ((WakeSignal)signal!).Set(), this, due, Timeout.InfiniteTimeSpan)
+            using ITimer? timer = timeout + TimeSpan.FromMilliseconds(1) is { } dueTime
+                ? timeProvider.CreateTimer(static signal => ((WakeSignal)signal!).Set(), this, dueTime, Timeout.InfiniteTimeSpan)
                 : null;
             await _signal.Task.InPlace();
         }

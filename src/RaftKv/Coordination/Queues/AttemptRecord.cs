@@ -18,6 +18,6 @@ internal readonly record struct AttemptRecord(int Count, string? Reason)
 
     public AttemptRecord Next() => new(Count == int.MaxValue ? Count : Count + 1, Reason: null);
 
-    public byte[] Encode() => KeyRange.Bytes(
+    public byte[] Encode() => KeyRange.ToUtf8(
         Count.ToString(CultureInfo.InvariantCulture) + (Reason is null ? "" : "\n" + string.Concat(Reason.EnumerateRunes().Take(ReasonLengthMax))));
 }

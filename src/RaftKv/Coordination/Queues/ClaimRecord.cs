@@ -16,17 +16,17 @@ internal readonly record struct ClaimRecord(QueueItemState State, DateTimeOffset
     private static readonly string[] StateNames = ["running", "delayed", "dead"];
 
     public static ClaimRecord Read(KeyValue claim) =>
-        claim.ValueText.Split(' ', 4) is [var stateName, var since, var until, var detail]
+        claim.ValueText.Split(' ', 4) is [var stateName, var sinceText, var untilText, var detail]
             && Array.IndexOf(StateNames, stateName) is >= 0 and var state
-            ? new((QueueItemState)state, ReadTime(since), ReadTime(until), detail)
+            ? new((QueueItemState)state, ReadTime(sinceText), ReadTime(untilText), detail)
             : new(claim.Lease == 0 ? QueueItemState.Dead : TtlLeaseIdRange.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
                 Since: null);
 
-    public static DateTimeOffset? ReadTime(string millis) =>
-        long.TryParse(millis, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number <= QueueItemId.MillisMax
-            ? DateTimeOffset.FromUnixTimeMilliseconds(number)
+    public static DateTimeOffset? ReadTime(string millisText) =>
+        long.TryParse(millisText, NumberStyles.None, CultureInfo.InvariantCulture, out long unixMillis) && unixMillis <= QueueItemId.MillisMax
+            ? DateTimeOffset.FromUnixTimeMilliseconds(unixMillis)
             : null;
 
-    public byte[] Encode() => KeyRange.Bytes(string.Create(
+    public byte[] Encode() => KeyRange.ToUtf8(string.Create(
         CultureInfo.InvariantCulture, $"{StateNames[(int)State]} {Since?.ToUnixTimeMilliseconds()} {Until?.ToUnixTimeMilliseconds()} {Detail}"));
 }

@@ -23,65 +23,65 @@ internal sealed class OldestReadyItemFinder(IKeyValueStore store)
 
     public async ValueTask<string?> FindAsync(QueueKeys keys, CancellationToken cancellationToken)
     {
-        string? split = _splitIdByQueue.GetValueOrDefault(keys.Name);
-        Page[] first = await ReadAsync(
-            keys, Bounds(QueueKeys.KeyFolder.FirstId, split, QueueKeys.KeyFolder.EndId), FirstPageOptions, cancellationToken).InPlace();
-        Stack<Page> pages = new(Enumerable.Reverse(first));
+        string? splitId = _splitIdByQueue.GetValueOrDefault(keys.Name);
+        Page[] firstPages = await ReadPagesAsync(
+            keys, Bounds(QueueKeys.KeyFolder.FirstId, splitId, QueueKeys.KeyFolder.EndId), FirstPageOptions, cancellationToken).InPlace();
+        Stack<Page> pages = new(Enumerable.Reverse(firstPages));
         string? readyId = null;
         while (readyId is null && pages.TryPop(out Page? page))
         {
             readyId = page.FirstReadyId;
-            if (readyId is not null || page.LastReadId is not { } last)
+            if (readyId is not null || page.LastReadId is not { } lastReadId)
                 continue;
-            Page[] halves = await ReadAsync(
-                keys, Bounds(last + '\0', MidpointId(last, page), page.End), BisectionPageOptions, cancellationToken).InPlace();
+            Page[] halves = await ReadPagesAsync(
+                keys, Bounds(lastReadId + '\0', MidpointId(lastReadId, page), page.EndId), BisectionPageOptions, cancellationToken).InPlace();
             foreach (Page half in Enumerable.Reverse(halves))
                 pages.Push(half);
         }
 
-        if (first.Sum(static page => page.ClaimCount) < PageSize)
+        if (firstPages.Sum(static page => page.ClaimCount) < PageSize)
             _splitIdByQueue.TryRemove(keys.Name, out _);
-        else if (string.CompareOrdinal(readyId, split) > 0)
+        else if (string.CompareOrdinal(readyId, splitId) > 0)
             _splitIdByQueue[keys.Name] = readyId!;
         return readyId;
     }
 
-    private static string[] Bounds(string from, string? split, string end) => split is null ? [from, end] : [from, split, end];
+    private static string[] Bounds(string startId, string? splitId, string endId) => splitId is null ? [startId, endId] : [startId, splitId, endId];
 
     // Returns the ID halfway through the unread part of a range, or null if that part cannot be split. It is then read page by page.
-    private static string? MidpointId(string last, Page page)
+    private static string? MidpointId(string lastReadId, Page page)
     {
-        if (!QueueItemId.IsValid(last))
+        if (!QueueItemId.IsValid(lastReadId))
             return null;
-        UInt128 low = QueueItemId.PositionOf(last);
-        UInt128 high = QueueItemId.IsValid(page.End) ? QueueItemId.PositionOf(page.End) : new UInt128((ulong)page.Revision + 1, 0);
-        return high > low + 1 ? QueueItemId.Create(low + (high - low) / 2, due: null) : null;
+        UInt128 low = QueueItemId.PositionOf(lastReadId);
+        UInt128 high = QueueItemId.IsValid(page.EndId) ? QueueItemId.PositionOf(page.EndId) : new UInt128((ulong)page.Revision + 1, 0);
+        return high > low + 1 ? QueueItemId.Create(low + (high - low) / 2, dueAt: null) : null;
     }
 
     // Reads the beginning of each range between two bounds, all at one revision.
-    private async ValueTask<Page[]> ReadAsync(QueueKeys keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
+    private async ValueTask<Page[]> ReadPagesAsync(QueueKeys keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
     {
         QueueKeys.KeyFolder[] folders = [keys.Items, keys.Claims];
         Operation[] reads = [.. bounds.Zip(bounds.Skip(1))
             .SelectMany(range => folders.Select(folder => Operation.Range(folder.Between(range.First, range.Second), options)))];
-        TransactionResult found = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-        return [.. found.Results.Cast<RangeResult>().Chunk(folders.Length).Select(
-            (read, index) => ToPage(keys, read, bounds[index + 1], found.Revision))];
+        TransactionResult readResult = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
+        return [.. readResult.Results.Cast<RangeResult>().Chunk(folders.Length).Select(
+            (rangeResults, index) => ToPage(keys, rangeResults, bounds[index + 1], readResult.Revision))];
     }
 
-    private static Page ToPage(QueueKeys keys, RangeResult[] read, string end, long revision)
+    private static Page ToPage(QueueKeys keys, RangeResult[] rangeResults, string endId, long revision)
     {
-        (RangeResult items, RangeResult claims) = (read[0], read[1]);
+        (RangeResult items, RangeResult claims) = (rangeResults[0], rangeResults[1]);
         string[] itemIds = [.. items.Items.Select(keys.Items.IdOf)];
         string[] claimIds = [.. claims.Items.Select(keys.Claims.IdOf)];
         // Up to this ID, the page has every item and every claim.
-        string? last = new[] { items.More ? itemIds[^1] : null, claims.More ? claimIds[^1] : null }.Min(StringComparer.Ordinal);
+        string? lastReadId = new[] { items.More ? itemIds[^1] : null, claims.More ? claimIds[^1] : null }.Min(StringComparer.Ordinal);
         bool isAllClaimed = items.Count == claims.Count && itemIds.SequenceEqual(claimIds);
-        return new Page(itemIds.Except(claimIds).FirstOrDefault(IsCoveredByPage), isAllClaimed ? null : last, end, claims.Count, revision);
+        return new Page(itemIds.Except(claimIds).FirstOrDefault(IsCoveredByPage), isAllClaimed ? null : lastReadId, endId, claims.Count, revision);
 
-        bool IsCoveredByPage(string id) => (last is null || string.CompareOrdinal(id, last) <= 0) && QueueItemId.IsValid(id);
+        bool IsCoveredByPage(string id) => (lastReadId is null || string.CompareOrdinal(id, lastReadId) <= 0) && QueueItemId.IsValid(id);
     }
 
     // LastReadId is null if the rest of the range, up to End, need not be searched.
-    private sealed record Page(string? FirstReadyId, string? LastReadId, string End, long ClaimCount, long Revision);
+    private sealed record Page(string? FirstReadyId, string? LastReadId, string EndId, long ClaimCount, long Revision);
 }

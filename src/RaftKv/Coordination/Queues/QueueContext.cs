@@ -2,11 +2,11 @@ namespace RaftKv.Coordination;
 
 /// <summary>What all queues of one store share.</summary>
 /// <param name="Store">The store.</param>
-/// <param name="Time">The clock for timers and timeouts.</param>
-/// <param name="Leases">The pool of the consumers' leases.</param>
-internal sealed record QueueContext(IKeyValueStore Store, TimeProvider Time, LeasePool Leases)
+/// <param name="TimeProvider">The clock for timers and timeouts.</param>
+/// <param name="LeasePool">The pool of the consumers' leases.</param>
+internal sealed record QueueContext(IKeyValueStore Store, TimeProvider TimeProvider, LeasePool LeasePool)
 {
-    private readonly TimeProvider _wallClock = StoreEnvironment.CustomLeaseClockOf(Store) ?? Time;
+    private readonly TimeProvider _wallClock = StoreEnvironment.CustomLeaseClockOf(Store) ?? TimeProvider;
 
     public QueueItemIdGenerator IdGenerator { get; } = new(Store);
 

@@ -13,7 +13,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     public async ValueTask SetPausedAsync(bool isPaused, CancellationToken cancellationToken)
     {
         // An operator must be able to stop the handlers of a full store.
-        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
+        using SpaceReserveScope reserveScope = new(SpaceReserveUse.CleanupStep);
         Operation change = isPaused ? Operation.Put(keys.PausedKey.Start, default) : Operation.Delete(keys.PausedKey);
         await store.TryCommitAsync(Transaction.Always(change), cancellationToken).InPlace();
     }
@@ -52,15 +52,15 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     public async ValueTask<long> RequeueAllAsync(CancellationToken cancellationToken)
     {
         (long count, long startRevision) = (0, 0);
-        for (KeyRange? remaining = keys.DeadLetters.All; remaining is not null;)
+        for (KeyRange? remainingRange = keys.DeadLetters.AllKeys; remainingRange is not null;)
         {
             // Later dead letters are ignored, so that the call ends even while items keep failing.
             RangeOptions pageOptions = new() { KeysOnly = true, Limit = RequeueBatchSize, ModRevisionMax = startRevision };
-            RangeResult page = await store.RangeAsync(remaining, pageOptions, cancellationToken).InPlace();
+            RangeResult page = await store.RangeAsync(remainingRange, pageOptions, cancellationToken).InPlace();
             startRevision = startRevision == 0 ? page.Revision : startRevision;
-            IEnumerable<Task<bool>> changes = page.Items.Select(pair => RequeueAsync(keys.DeadLetters.IdOf(pair), cancellationToken).AsTask());
-            count += (await Task.WhenAll(changes).InPlace()).Count(static isRequeued => isRequeued);
-            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
+            IEnumerable<Task<bool>> requeueTasks = page.Items.Select(pair => RequeueAsync(keys.DeadLetters.IdOf(pair), cancellationToken).AsTask());
+            count += (await Task.WhenAll(requeueTasks).InPlace()).Count(static isRequeued => isRequeued);
+            remainingRange = page.More ? remainingRange.After(page.Items[^1].Key) : null;
         }
         return count;
     }
@@ -70,9 +70,11 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
         ArgumentNullException.ThrowIfNull(id);
         if (!QueueItemId.IsValid(id))
             return false;
-        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
-        Transaction read = Transaction.Always(Operation.Range(keys.Claims.SingleKeyRange(id)), Operation.Range(keys.Attempts.SingleKeyRange(id)));
-        while ((await store.TransactAsync(read, cancellationToken).InPlace()).Results is [RangeResult { Items: [var claim] }, RangeResult record])
+        using SpaceReserveScope reserveScope = new(SpaceReserveUse.CleanupStep);
+        Transaction readTransaction = Transaction.Always(
+            Operation.Range(keys.Claims.SingleKeyRange(id)), Operation.Range(keys.Attempts.SingleKeyRange(id)));
+        while ((await store.TransactAsync(readTransaction, cancellationToken).InPlace())
+            .Results is [RangeResult { Items: [var claim] }, RangeResult record])
         {
             // A canceled attempt is not counted. Otherwise retrying the last attempt would make the item a dead letter.
             AttemptRecord decrementedAttempts = new(Math.Max(0, AttemptRecord.Read(record.Items.SingleOrDefault()).Count - 1), RestartedReason);
@@ -82,8 +84,9 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
                 QueueItemState.Delayed => keys.EndDelayOperations(id),
                 _ => RequeueOperations(id),
             };
-            Transaction retry = Transaction.When(Compare.ModRevision(keys.Claims.SingleKeyRange(id)).Equal(claim.ModRevision)).Then(change);
-            if (await store.TryCommitAsync(retry, cancellationToken).InPlace() is null or { Succeeded: true })
+            Transaction retryTransaction = Transaction.When(
+                Compare.ModRevision(keys.Claims.SingleKeyRange(id)).Equal(claim.ModRevision)).Then(change);
+            if (await store.TryCommitAsync(retryTransaction, cancellationToken).InPlace() is null or { Succeeded: true })
                 return true;
         }
         return false;

@@ -14,16 +14,17 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
 
     private IKeyValueStore Store => context.Store;
 
-    public async ValueTask<QueueStatus> GetStatusAsync(OldestReadyItemFinder search, CancellationToken cancellationToken)
+    public async ValueTask<QueueStatus> GetStatusAsync(OldestReadyItemFinder oldestReadyFinder, CancellationToken cancellationToken)
     {
         QueueKeys.KeyFolder[] folders = [keys.Items, keys.Claims, keys.DeadLetters];
-        Operation[] reads = [.. folders.Select(static folder => Operation.Range(folder.All, FirstPageOptions)), Operation.Range(keys.PausedKey)];
+        Operation[] reads = [.. folders.Select(static folder => Operation.Range(folder.AllKeys, FirstPageOptions)), Operation.Range(keys.PausedKey)];
         TransactionResult result = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
         long[] counts = [.. folders.Zip(result.Results, Count)];
-        (long items, long claims, long dead) = (counts[0], counts[1], counts[2]);
-        string? oldestReadyId = await search.FindAsync(keys, cancellationToken).InPlace();
+        (long itemCount, long claimCount, long deadLetterCount) = (counts[0], counts[1], counts[2]);
+        string? oldestReadyId = await oldestReadyFinder.FindAsync(keys, cancellationToken).InPlace();
         TimeSpan? age = oldestReadyId is null ? TimeSpan.Zero : context.Now - QueueItemId.DueTimeOf(oldestReadyId);
-        return new QueueStatus(Math.Max(0, items - dead), Math.Max(0, items - claims), dead, age < TimeSpan.Zero ? TimeSpan.Zero : age)
+        return new QueueStatus(
+            Math.Max(0, itemCount - deadLetterCount), Math.Max(0, itemCount - claimCount), deadLetterCount, age < TimeSpan.Zero ? TimeSpan.Zero : age)
         {
             IsPaused = ((RangeResult)result.Results[^1]).Count > 0,
         };
@@ -31,20 +32,22 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
 
     public async ValueTask<QueueActivity> GetActivityAsync(CancellationToken cancellationToken)
     {
-        RangeOptions countOnly = new() { CountOnly = true };
-        Transaction read = Transaction.Always(
-            Operation.Range(keys.Handlers.All, countOnly), Operation.Range(keys.WaitingProcesses.All, countOnly),
-            Operation.Range(keys.LegacyConsumers, PageOptions),
-            Operation.Range(keys.Attempts.All, PageOptions));
-        RangeResult[] found = [.. (await Store.TransactAsync(read, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
-        int legacyConsumers = found[2].Items.Count(LockKeyMatcher.Matches);
-        List<(string Id, ClaimRecord Claim)> running = await FindClaimsAsync(QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
+        RangeOptions countOnlyOptions = new() { CountOnly = true };
+        Transaction readTransaction = Transaction.Always(
+            Operation.Range(keys.Handlers.AllKeys, countOnlyOptions), Operation.Range(keys.WaitingProcesses.AllKeys, countOnlyOptions),
+            Operation.Range(keys.LegacyConsumersRange, PageOptions),
+            Operation.Range(keys.Attempts.AllKeys, PageOptions));
+        RangeResult[] rangeResults = [.. (await Store.TransactAsync(readTransaction, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
+        int legacyConsumerCount = rangeResults[2].Items.Count(LockKeyMatcher.Matches);
+        List<(string Id, ClaimRecord Claim)> runningClaims = await FindClaimsAsync(
+            QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         return new QueueActivity(
-            (int)Math.Max(found[0].Count, found[1].Count) + legacyConsumers, legacyConsumers > 0
-                || running.Any(static entry => entry.Claim.Since is null), running.Count,
-            running.Count(entry => now > entry.Claim.Until), running.Min(static entry => entry.Claim.Since),
-            found[3].Items.Count(pair => QueueItemId.IsValid(keys.Attempts.IdOf(pair)) && AttemptRecord.Read(pair).Count >= FailingAttemptsMin));
+            (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count) + legacyConsumerCount, legacyConsumerCount > 0
+                || runningClaims.Any(static entry => entry.Claim.Since is null), runningClaims.Count,
+            runningClaims.Count(entry => now > entry.Claim.Until), runningClaims.Min(static entry => entry.Claim.Since),
+            rangeResults[3].Items.Count(
+                pair => QueueItemId.IsValid(keys.Attempts.IdOf(pair)) && AttemptRecord.Read(pair).Count >= FailingAttemptsMin));
     }
 
     public async ValueTask<QueueItemPage> ListAsync(QueueItemState state, string? after, int limit, CancellationToken cancellationToken)
@@ -53,38 +56,40 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"The limit is {limit}, but must be between 1 and 1,000.");
         if (after is not null && !QueueItemId.IsValid(after))
             throw new ArgumentException($"'{after}' is not the ID of a queue item. Pass the previous page's Next, or null.", nameof(after));
-        List<(string Id, ClaimRecord Claim)> found = await FindClaimsAsync(state, after, limit + 1, cancellationToken).InPlace();
+        List<(string Id, ClaimRecord Claim)> matchingClaims = await FindClaimsAsync(state, after, limit + 1, cancellationToken).InPlace();
         List<QueueItemInfo?> items = [];
-        foreach ((string Id, ClaimRecord Claim)[] group in found.Take(limit).Chunk(ParallelReadsMax))
+        foreach ((string Id, ClaimRecord Claim)[] group in matchingClaims.Take(limit).Chunk(ParallelReadsMax))
             items.AddRange(await Task.WhenAll(group.Select(entry => DescribeAsync(entry.Id, entry.Claim, cancellationToken))).InPlace());
-        return new QueueItemPage([.. items.OfType<QueueItemInfo>()], found.Count > limit ? found[limit - 1].Id : null);
+        return new QueueItemPage([.. items.OfType<QueueItemInfo>()], matchingClaims.Count > limit ? matchingClaims[limit - 1].Id : null);
     }
 
     // Subtracts the application's own keys that are on the first page. The count is therefore exact if the whole folder fits on that page.
-    private static long Count(QueueKeys.KeyFolder folder, OperationResult read) =>
-        ((RangeResult)read).Count - ((RangeResult)read).Items.Count(pair => !QueueItemId.IsValid(folder.IdOf(pair)));
+    private static long Count(QueueKeys.KeyFolder folder, OperationResult readResult) =>
+        ((RangeResult)readResult).Count - ((RangeResult)readResult).Items.Count(pair => !QueueItemId.IsValid(folder.IdOf(pair)));
 
     private async ValueTask<List<(string Id, ClaimRecord Claim)>> FindClaimsAsync(
-        QueueItemState state, string? after, int count, CancellationToken cancellationToken)
+        QueueItemState state, string? afterId, int count, CancellationToken cancellationToken)
     {
-        List<(string Id, ClaimRecord Claim)> found = [];
-        KeyRange? remaining = after is null ? keys.Claims.All : keys.Claims.Between(after + '\0', QueueKeys.KeyFolder.EndId);
-        while (remaining is not null && found.Count < count)
+        List<(string Id, ClaimRecord Claim)> matchingClaims = [];
+        KeyRange? remainingRange = afterId is null ? keys.Claims.AllKeys : keys.Claims.Between(afterId + '\0', QueueKeys.KeyFolder.EndId);
+        while (remainingRange is not null && matchingClaims.Count < count)
         {
-            RangeResult page = await Store.RangeAsync(remaining, PageOptions, cancellationToken).InPlace();
-            found.AddRange(page.Items.Select(pair => (Id: keys.Claims.IdOf(pair), Claim: ClaimRecord.Read(pair)))
+            RangeResult page = await Store.RangeAsync(remainingRange, PageOptions, cancellationToken).InPlace();
+            matchingClaims.AddRange(page.Items.Select(pair => (Id: keys.Claims.IdOf(pair), Claim: ClaimRecord.Read(pair)))
                 .Where(entry => entry.Claim.State == state && QueueItemId.IsValid(entry.Id)));
-            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
+            remainingRange = page.More ? remainingRange.After(page.Items[^1].Key) : null;
         }
-        return found;
+        return matchingClaims;
     }
 
     // Returns null if the item was completed or deleted meanwhile.
     private async Task<QueueItemInfo?> DescribeAsync(string id, ClaimRecord claim, CancellationToken cancellationToken)
     {
-        QueueKeys.KeyFolder records = claim.State == QueueItemState.Dead ? keys.DeadLetters : keys.Attempts;
-        Transaction read = Transaction.Always(Operation.Range(keys.Items.SingleKeyRange(id)), Operation.Range(records.SingleKeyRange(id)));
-        return (await Store.TransactAsync(read, cancellationToken).InPlace()).Results is [RangeResult { Items: [var item] }, RangeResult record]
+        QueueKeys.KeyFolder recordFolder = claim.State == QueueItemState.Dead ? keys.DeadLetters : keys.Attempts;
+        Transaction readTransaction = Transaction.Always(
+            Operation.Range(keys.Items.SingleKeyRange(id)), Operation.Range(recordFolder.SingleKeyRange(id)));
+        return (await Store.TransactAsync(readTransaction, cancellationToken).InPlace())
+            .Results is [RangeResult { Items: [var item] }, RangeResult record]
             ? new QueueItemInfo(id, item.Value, claim, AttemptRecord.Read(record.Items.SingleOrDefault()), context.Now)
             : null;
     }

@@ -78,10 +78,11 @@ public sealed class QueueItem : Hold
                 "The transaction must not have an Else branch, because a false condition writes nothing. If you need an Else branch, wrap the "
                 + "transaction in Operation.Nested.", nameof(transaction));
         }
-        Operation[] removal = [_keys.Items.Delete(Id), _keys.Claims.Delete(Id), _keys.DeleteRecords(Id)];
-        Transaction complete = new(transaction.Compares, [.. removal, .. transaction.Success], []);
-        bool freesSpace = complete.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
-        return EndClaimAsync(complete, freesSpace ? SpaceReserveUse.FreesSpace : SpaceReserveUse.CleanupStep, completes: true, cancellationToken);
+        Operation[] deleteOperations = [_keys.Items.Delete(Id), _keys.Claims.Delete(Id), _keys.DeleteAttemptRecordsOperation(Id)];
+        Transaction completionTransaction = new(transaction.Compares, [.. deleteOperations, .. transaction.Success], []);
+        bool freesSpace = completionTransaction.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
+        return EndClaimAsync(
+            completionTransaction, freesSpace ? SpaceReserveUse.FreesSpace : SpaceReserveUse.CleanupStep, completesItem: true, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -98,7 +99,8 @@ public sealed class QueueItem : Hold
         QueueKeys.CheckDelay(delay);
         AttemptRecord record = new(Attempt, reason);
         await (IsLastAttempt
-            ? EndClaimAsync(Transaction.Always(_keys.DeadLetterOperations(Id, record, _context.Now)), SpaceReserveUse.CleanupStep, completes: false,
+            ? EndClaimAsync(
+                Transaction.Always(_keys.DeadLetterOperations(Id, record, _context.Now)), SpaceReserveUse.CleanupStep, completesItem: false,
                 cancellationToken)
             : RequeueAsync(record, delay, cancellationToken)).InPlace();
     }
@@ -113,26 +115,27 @@ public sealed class QueueItem : Hold
             record == default ? _keys.Attempts.Delete(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Encode()),
             delay > TimeSpan.Zero ? _keys.DelayOperation(Id, _context.Now, delay) : _keys.Claims.Delete(Id));
         return EndClaimAsync(
-            WriteOnReturn is null ? writes : writes.Then(WriteOnReturn), SpaceReserveUse.CleanupStep, completes: false, cancellationToken);
+            WriteOnReturn is null ? writes : writes.Then(WriteOnReturn), SpaceReserveUse.CleanupStep, completesItem: false, cancellationToken);
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
-    private async ValueTask<bool> EndClaimAsync(Transaction transaction, SpaceReserveUse use, bool completes, CancellationToken cancellationToken)
+    private async ValueTask<bool> EndClaimAsync(
+        Transaction transaction, SpaceReserveUse reserveUse, bool completesItem, CancellationToken cancellationToken)
     {
-        using SpaceReserveScope reserve = new(use);
+        using SpaceReserveScope reserveScope = new(reserveUse);
         KeyLossMonitor monitor = WaitEntry.Lease.Monitor!;
         monitor.ExpectsDeletion = true;
         try
         {
             // Merge the conditions instead of nesting the transaction. Nesting would reduce the caller's share of TransactionOperationsMax.
-            Transaction guarded = Transaction.When([Guard, WaitEntry.LeaseGuard, .. transaction.Compares]).Then(transaction.Success);
-            if (await WaitEntry.Store.TryCommitAsync(guarded, cancellationToken).InPlace() is { Succeeded: false })
+            Transaction guardedTransaction = Transaction.When([Guard, WaitEntry.LeaseGuard, .. transaction.Compares]).Then(transaction.Success);
+            if (await WaitEntry.Store.TryCommitAsync(guardedTransaction, cancellationToken).InPlace() is { Succeeded: false })
             {
                 // This throws if the item is no longer held. Otherwise one of the caller's conditions was false.
                 await TransactAsync(Transaction.Always(), cancellationToken).InPlace();
                 return false;
             }
-            IsCompleted = completes;
+            IsCompleted = completesItem;
             await WaitEntry.OnKeyDeletedAsync().InPlace();
             return true;
         }

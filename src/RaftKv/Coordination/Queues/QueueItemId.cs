@@ -18,9 +18,9 @@ internal static partial class QueueItemId
     /// <summary>Whether a queue wrote this ID. Keys with any other ending belong to the application.</summary>
     public static bool IsValid(string id) => Pattern().IsMatch(id);
 
-    public static string Create(UInt128 position, DateTimeOffset? due) =>
+    public static string Create(UInt128 position, DateTimeOffset? dueAt) =>
         string.Create(CultureInfo.InvariantCulture, $"{(ulong)(position >> 64):d19}-{(ulong)position:x16}")
-        + (due is { } time ? string.Create(CultureInfo.InvariantCulture, $"-{Math.Clamp(time.ToUnixTimeMilliseconds(), 0, MillisMax):d14}") : "");
+        + (dueAt is { } time ? string.Create(CultureInfo.InvariantCulture, $"-{Math.Clamp(time.ToUnixTimeMilliseconds(), 0, MillisMax):d14}") : "");
 
     public static UInt128 PositionOf(string id) => new(
         ulong.Parse(id.AsSpan(0, RevisionLength), CultureInfo.InvariantCulture),

@@ -11,8 +11,8 @@ internal sealed class QueueItemIdGenerator(IKeyValueStore store)
     private UInt128 _lastPosition;
 
     /// <param name="revision">The revision of a linearizable read that has just returned.</param>
-    /// <param name="due">When the item was first due.</param>
-    public string Next(long revision, DateTimeOffset? due)
+    /// <param name="dueAt">When the item was first due.</param>
+    public string NextId(long revision, DateTimeOffset? dueAt)
     {
         long random = StoreEnvironment.NextRandom(store);
         lock (_lock)
@@ -20,7 +20,7 @@ internal sealed class QueueItemIdGenerator(IKeyValueStore store)
             _lastPosition = (ulong)revision > _lastPosition >> 64
                 ? new UInt128((ulong)revision, (ulong)(random & long.MaxValue))
                 : _lastPosition + 1 + (ulong)(random & RandomIncrementMask);
-            return QueueItemId.Create(_lastPosition, due);
+            return QueueItemId.Create(_lastPosition, dueAt);
         }
     }
 }

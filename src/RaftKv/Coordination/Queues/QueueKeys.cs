@@ -53,22 +53,22 @@ internal sealed class QueueKeys
     public KeyFolder WaitingProcesses => field ??= new KeyFolder($"{Name}/queue-consumers/waiting/");
 
     /// <summary>Both <see cref="Handlers"/> and <see cref="WaitingProcesses"/>.</summary>
-    public KeyRange Consumers => KeyRange.Prefix($"{Name}/queue-consumers/");
+    public KeyRange ConsumersRange => KeyRange.Prefix($"{Name}/queue-consumers/");
 
     /// <summary>The key that exists while the queue is paused.</summary>
     public KeyRange PausedKey => field ??= KeyRange.Single($"{Name}/queue-paused");
 
     /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
-    public KeyRange WatchedRange => KeyRange.Between(Items.All.Start, Claims.All.End!.Value);
+    public KeyRange WatchedRange => KeyRange.Between(Items.AllKeys.Start, Claims.AllKeys.End!.Value);
 
     /// <summary>The waiting consumers of earlier releases.</summary>
-    public KeyRange LegacyConsumers => KeyRange.Prefix($"{Name}/takers/");
+    public KeyRange LegacyConsumersRange => KeyRange.Prefix($"{Name}/takers/");
 
     /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
     public static string ItemIdOf(string name) =>
-        name.LastIndexOf('.') is > 0 and var dot && name.AsSpan(dot) is DateSuffix or TraceSuffix or UnreadableSuffix
-            && QueueItemId.IsValid(name[..dot])
-            ? name[..dot]
+        name.LastIndexOf('.') is > 0 and var dotIndex && name.AsSpan(dotIndex) is DateSuffix or TraceSuffix or UnreadableSuffix
+            && QueueItemId.IsValid(name[..dotIndex])
+            ? name[..dotIndex]
             : name;
 
     public static void CheckDelay(TimeSpan delay)
@@ -86,17 +86,18 @@ internal sealed class QueueKeys
     /// <summary>Makes an item a dead letter. Its value stays where it is, so this works for an item of any size.</summary>
     public Operation[] DeadLetterOperations(string id, AttemptRecord record, DateTimeOffset now)
     {
-        Operation claim = Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Dead, now).Encode());
-        return [claim, Operation.Put(DeadLetters.Key(id), record.Encode()), DeleteRecords(id)];
+        Operation claimPut = Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Dead, now).Encode());
+        return [claimPut, Operation.Put(DeadLetters.Key(id), record.Encode()), DeleteAttemptRecordsOperation(id)];
     }
 
     /// <summary>An item's attempt record and notes. The slash is the character after the dot.</summary>
     public KeyRange AttemptRecordRange(string id) => Attempts.Between(id, id + '/');
 
-    public Operation DeleteRecords(string id) => Operation.Delete(AttemptRecordRange(id));
+    public Operation DeleteAttemptRecordsOperation(string id) => Operation.Delete(AttemptRecordRange(id));
 
     /// <summary>Deletes every key of an item.</summary>
-    public Operation[] RemoveOperations(string id) => [Items.Delete(id), Claims.Delete(id), DeleteRecords(id), DeadLetters.Delete(id)];
+    public Operation[] RemoveOperations(string id) =>
+        [Items.Delete(id), Claims.Delete(id), DeleteAttemptRecordsOperation(id), DeadLetters.Delete(id)];
 
     /// <summary>A key prefix that is followed by item IDs.</summary>
     /// <remarks>Key suffixes are decoded as Latin-1, which preserves the bytes and the order even of the application's own keys.</remarks>
@@ -106,9 +107,9 @@ internal sealed class QueueKeys
         public const string FirstId = "000";
         public const string EndId = "001";
 
-        private readonly byte[] _prefix = KeyRange.Bytes(prefix);
+        private readonly byte[] _prefix = KeyRange.ToUtf8(prefix);
 
-        public KeyRange All => Between(FirstId, EndId);
+        public KeyRange AllKeys => Between(FirstId, EndId);
 
         public byte[] Key(string id)
         {
@@ -126,7 +127,7 @@ internal sealed class QueueKeys
 
         public KeyRange SingleKeyRange(string id) => KeyRange.Single(Key(id));
 
-        public KeyRange Between(string from, string to) => KeyRange.Between(Key(from), Key(to));
+        public KeyRange Between(string fromId, string toId) => KeyRange.Between(Key(fromId), Key(toId));
 
         public Operation Delete(string id) => Operation.Delete(SingleKeyRange(id));
 

@@ -12,12 +12,12 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
     // A claim for a date outlasts the date, so that a consumer of an earlier release is not early if the producer's clock is slightly ahead.
     private static readonly TimeSpan ClockSkewMargin = TimeSpan.FromSeconds(5);
 
-    public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? due, CancellationToken cancellationToken)
+    public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         using Activity? span = QueueTracing.StartSendSpan(keys.Name);
         try
         {
-            NewItem item = await CreateAsync(value, due, span, cancellationToken).InPlace();
+            NewItem item = await CreateAsync(value, dueTime, span, cancellationToken).InPlace();
             try
             {
                 await WriteAsync(item.AllWrites, cancellationToken).InPlace();
@@ -37,11 +37,11 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
     }
 
     public async ValueTask<string> AddToTransactionAsync(
-        OptimisticTransaction transaction, ReadOnlyMemory<byte> value, QueueDueTime? due, CancellationToken cancellationToken)
+        OptimisticTransaction transaction, ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         using Activity? span = QueueTracing.StartCreateSpan(keys.Name);
-        NewItem item = await CreateAsync(value, due, span, cancellationToken).InPlace();
+        NewItem item = await CreateAsync(value, dueTime, span, cancellationToken).InPlace();
         foreach (PutOperation put in item.Writes.Cast<PutOperation>())
             transaction.Write(Encoding.UTF8.GetString(put.Key.Span), put.Value.ToArray(), new PutOptions { TimeToLive = put.TimeToLive });
         if (item.TracePut is PutOperation tracePut)
@@ -50,41 +50,42 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
     }
 
     public async ValueTask<(string Id, Operation Operation)> PrepareAsync(
-        ReadOnlyMemory<byte> value, QueueDueTime? due, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         using Activity? span = QueueTracing.StartCreateSpan(keys.Name);
-        NewItem item = await CreateAsync(value, due, span, cancellationToken).InPlace();
-        Operation untraced = item.Writes is [var single] ? single : Operation.Nested(Transaction.Always(item.Writes));
+        NewItem item = await CreateAsync(value, dueTime, span, cancellationToken).InPlace();
+        Operation untracedWrite = item.Writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(item.Writes));
         return (item.Id, item.TracePut is null
-            ? untraced
-            : new TransactionOperation(Transaction.Always(item.AllWrites)) { WithoutOptionalWrites = untraced });
+            ? untracedWrite
+            : new TransactionOperation(Transaction.Always(item.AllWrites)) { WithoutOptionalWrites = untracedWrite });
     }
 
     private async ValueTask WriteAsync(Operation[] writes, CancellationToken cancellationToken)
     {
-        if (writes is [PutOperation single])
-            await context.Store.PutAsync(single.Key, single.Value, cancellationToken: cancellationToken).InPlace();
+        if (writes is [PutOperation singleWrite])
+            await context.Store.PutAsync(singleWrite.Key, singleWrite.Value, cancellationToken: cancellationToken).InPlace();
         else
             await context.Store.TryCommitAsync(Transaction.Always(writes), cancellationToken).InPlace();
     }
 
-    private async ValueTask<NewItem> CreateAsync(ReadOnlyMemory<byte> value, QueueDueTime? due, Activity? span, CancellationToken cancellationToken)
+    private async ValueTask<NewItem> CreateAsync(
+        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, Activity? span, CancellationToken cancellationToken)
     {
-        TimeSpan delay = due?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : due?.Delay ?? TimeSpan.Zero;
+        TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeys.CheckDelay(delay);
-        RangeResult read = await context.Store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
+        RangeResult revisionProbe = await context.Store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
-        string id = context.IdGenerator.Next(read.Revision, due?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
-        Operation[] delayWrites = due?.Date is not null
-            ? DelayUntilDate(id, now, delay)
+        string id = context.IdGenerator.NextId(revisionProbe.Revision, dueTime?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
+        Operation[] delayWrites = dueTime?.Date is not null
+            ? DelayUntilDateOperations(id, now, delay)
             : delay > TimeSpan.Zero ? [keys.DelayOperation(id, now, delay)] : [];
         span?.SetTag(QueueTracing.IdTag, id);
         Operation? tracePut = span is null ? null : Operation.Put(keys.Attempts.Key(id + QueueKeys.TraceSuffix), QueueTracing.Encode(span));
         return new NewItem(id, [Operation.Put(keys.Items.Key(id), value), .. delayWrites], tracePut);
     }
 
-    private Operation[] DelayUntilDate(string id, DateTimeOffset now, TimeSpan delay) =>
+    private Operation[] DelayUntilDateOperations(string id, DateTimeOffset now, TimeSpan delay) =>
     [
         Operation.Put(
             keys.Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, QueueItemId.DueTimeOf(id), ClaimRecord.AbsoluteDateMarker).Encode(),

@@ -12,33 +12,37 @@ internal static class QueueTracing
 
     public static bool HasListeners => Source.HasListeners();
 
-    public static Activity? StartSendSpan(string queue) => Start("send", queue, ActivityKind.Producer, default);
+    public static Activity? StartSendSpan(string queueName) => StartSpan("send", queueName, ActivityKind.Producer, default);
 
     /// <summary>Starts the span of an item that the caller's transaction will write.</summary>
-    public static Activity? StartCreateSpan(string queue) => Start("create", queue, ActivityKind.Producer, default);
+    public static Activity? StartCreateSpan(string queueName) => StartSpan("create", queueName, ActivityKind.Producer, default);
 
     /// <summary>Starts the span of an attempt. The producer's span is both its parent and a link.</summary>
-    public static Activity? StartProcessSpan(string queue, QueueItem item)
+    public static Activity? StartProcessSpan(string queueName, QueueItem item)
     {
-        ActivityContext producer = item.TraceContext?.Split('\n', 2) is [var parent, var state]
-            && ActivityContext.TryParse(parent, state.Length == 0 ? null : state, isRemote: true, out ActivityContext parsed) ? parsed : default;
-        return Start("process", queue, ActivityKind.Consumer, producer)?.SetTag(IdTag, item.Id).SetTag("raftkv.queue.attempt", item.Attempt);
+        ActivityContext producerContext = item.TraceContext?.Split('\n', 2) is [var traceParent, var traceState]
+            && ActivityContext.TryParse(traceParent, traceState.Length == 0 ? null : traceState, isRemote: true, out ActivityContext parsedContext)
+                ? parsedContext
+                : default;
+        return StartSpan("process", queueName, ActivityKind.Consumer, producerContext)?.SetTag(IdTag, item.Id)
+            .SetTag("raftkv.queue.attempt", item.Attempt);
     }
 
-    public static byte[] Encode(Activity span) => KeyRange.Bytes($"{span.Id}\n{span.TraceStateString}");
+    public static byte[] Encode(Activity span) => KeyRange.ToUtf8($"{span.Id}\n{span.TraceStateString}");
 
     public static void RecordFailure(Activity? span, Exception failure) =>
         span?.SetStatus(ActivityStatusCode.Error, failure.Message).SetTag("error.type", failure.GetType().FullName);
 
-    private static Activity? Start(string operation, string queue, ActivityKind kind, ActivityContext producer)
+    private static Activity? StartSpan(string operation, string queueName, ActivityKind kind, ActivityContext producerContext)
     {
         if (!HasListeners)
             return null;
         KeyValuePair<string, object?>[] tags =
         [
-            new("messaging.system", "raftkv"), new("messaging.destination.name", queue),
+            new("messaging.system", "raftkv"), new("messaging.destination.name", queueName),
             new("messaging.operation.name", operation), new("messaging.operation.type", operation),
         ];
-        return Source.StartActivity($"{operation} {queue}", kind, producer, tags, producer == default ? null : [new ActivityLink(producer)]);
+        return Source.StartActivity(
+            $"{operation} {queueName}", kind, producerContext, tags, producerContext == default ? null : [new ActivityLink(producerContext)]);
     }
 }

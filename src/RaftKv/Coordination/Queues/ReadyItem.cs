@@ -10,7 +10,7 @@ internal sealed record ReadyItem(string Id, AttemptRecord? Attempts, long Record
         Comparer<ReadyItem>.Create(static (left, right) => string.CompareOrdinal(left.SortKey, right.SortKey));
 
     /// <summary>Sorts like an ID. After two failures, an item ranks as if its last attempt had enqueued it, so it cannot block the others.</summary>
-    public string SortKey { get; } = Attempts?.Count >= 2 ? QueueItemId.Create(new UInt128((ulong)RecordRevision, 0), due: null) + Id : Id;
+    public string SortKey { get; } = Attempts?.Count >= 2 ? QueueItemId.Create(new UInt128((ulong)RecordRevision, 0), dueAt: null) + Id : Id;
 
     public static ReadyItem NeverDelivered(string id) => new(id, default(AttemptRecord));
 }

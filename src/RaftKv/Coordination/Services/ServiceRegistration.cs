@@ -62,10 +62,10 @@ public sealed class ServiceRegistration : IAsyncDisposable
     private async ValueTask WaitForLossAsync(WaitEntry entry)
     {
         entry.StartMonitoring();
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(entry.Lease.EndedToken, _stopping.Token);
-        TaskCompletionSource ended = new();
-        using CancellationTokenRegistration registration = linked.Token.UnsafeRegister(
-            static ended => ((TaskCompletionSource)ended!).TrySetResult(), ended);
-        await ended.Task.InPlace();
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(entry.Lease.EndedToken, _stopping.Token);
+        TaskCompletionSource endedSignal = new();
+        using CancellationTokenRegistration registration = linkedCancellation.Token.UnsafeRegister(
+            static endedSignal => ((TaskCompletionSource)endedSignal!).TrySetResult(), endedSignal);
+        await endedSignal.Task.InPlace();
     }
 }

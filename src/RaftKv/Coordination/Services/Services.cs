@@ -7,11 +7,11 @@ public sealed class Services
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly RestoredLeaseVerifier _restoredLeases;
+    private readonly RestoredLeaseVerifier _restoredLeaseVerifier;
     private readonly Func<string, WaitQueue> _createWaitQueue;
 
     internal Services(IKeyValueStore store, TimeProvider time, RestoredLeaseVerifier restoredLeases, Func<string, WaitQueue> waitQueue) =>
-        (_store, _time, _restoredLeases, _createWaitQueue) = (store, time, restoredLeases, waitQueue);
+        (_store, _time, _restoredLeaseVerifier, _createWaitQueue) = (store, time, restoredLeases, waitQueue);
 
     /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
     /// <param name="name">The service's name.</param>
@@ -34,7 +34,7 @@ public sealed class Services
     /// <summary>Lists the instances of a service, in the order in which they registered.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<IReadOnlyList<ServiceInstance>> ListAsync(string name, CancellationToken cancellationToken = default) =>
-        (await ReadAsync(WaitQueueOf(name), cancellationToken).InPlace()).Instances;
+        (await ReadInstancesAsync(WaitQueueOf(name), cancellationToken).InPlace()).Instances;
 
     /// <summary>Yields the current instances of a service, and again after each change. Changes in quick succession may be combined.</summary>
     /// <param name="name">The service's name.</param>
@@ -60,22 +60,22 @@ public sealed class Services
         while (true)
         {
             (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryAsync(
-                () => ReadAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
+                () => ReadInstancesAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
             yield return instances;
             await KeyChangeWaiter.WaitForChangeAsync(_store, waitQueue.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private async ValueTask<(IReadOnlyList<ServiceInstance> Instances, long Revision)> ReadAsync(
+    private async ValueTask<(IReadOnlyList<ServiceInstance> Instances, long Revision)> ReadInstancesAsync(
         WaitQueue waitQueue, CancellationToken cancellationToken)
     {
         while (true)
         {
-            RangeResult found = await _store.RangeAsync(
+            RangeResult rangeResult = await _store.RangeAsync(
                 waitQueue.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
-            KeyValue[] instances = [.. found.Items.Where(waitQueue.IsContender)];
-            if (await _restoredLeases.ConfirmAsync(instances, found.Revision, cancellationToken).InPlace())
-                return ([.. instances.Select(pair => new ServiceInstance(pair))], found.Revision);
+            KeyValue[] instances = [.. rangeResult.Items.Where(waitQueue.IsContender)];
+            if (await _restoredLeaseVerifier.ConfirmAsync(instances, rangeResult.Revision, cancellationToken).InPlace())
+                return ([.. instances.Select(pair => new ServiceInstance(pair))], rangeResult.Revision);
         }
     }
 

@@ -8,10 +8,10 @@ namespace RaftKv.Coordination;
 public sealed class PrefixSnapshot<T>
 {
     private readonly ImmutableSortedDictionary<string, T> _items;
-    private readonly ImmutableSortedDictionary<string, Exception> _unreadable;
+    private readonly ImmutableSortedDictionary<string, Exception> _decodeErrorsByName;
 
-    private PrefixSnapshot(ImmutableSortedDictionary<string, T> items, ImmutableSortedDictionary<string, Exception> unreadable) =>
-        (_items, _unreadable) = (items, unreadable);
+    private PrefixSnapshot(ImmutableSortedDictionary<string, T> items, ImmutableSortedDictionary<string, Exception> decodeErrorsByName) =>
+        (_items, _decodeErrorsByName) = (items, decodeErrorsByName);
 
     /// <summary>The store revision of this snapshot.</summary>
     public long Revision { get; private init; }
@@ -20,7 +20,7 @@ public sealed class PrefixSnapshot<T>
     public IReadOnlyDictionary<string, T> Items => _items;
 
     /// <summary>The names whose values could not be deserialized, each with its exception. They are not included in <see cref="Items"/>.</summary>
-    public IReadOnlyDictionary<string, Exception> Unreadable => _unreadable;
+    public IReadOnlyDictionary<string, Exception> Unreadable => _decodeErrorsByName;
 
     /// <summary>The revision at which items changed last, as far as the view has seen.</summary>
     internal long LastChangeRevision { get; private init; }
@@ -29,12 +29,12 @@ public sealed class PrefixSnapshot<T>
         PrefixSnapshot<T>? previous, IEnumerable<(string Name, KeyValue? Pair)> changes, long revision, JsonTypeInfo<T> type)
     {
         ImmutableSortedDictionary<string, T> items = previous?._items ?? ImmutableSortedDictionary.Create<string, T>(StringComparer.Ordinal);
-        ImmutableSortedDictionary<string, Exception> unreadable =
-            previous?._unreadable ?? ImmutableSortedDictionary.Create<string, Exception>(StringComparer.Ordinal);
+        ImmutableSortedDictionary<string, Exception> decodeErrorsByName =
+            previous?._decodeErrorsByName ?? ImmutableSortedDictionary.Create<string, Exception>(StringComparer.Ordinal);
         long lastChangeRevision = previous?.LastChangeRevision ?? revision;
         foreach ((string name, KeyValue? pair) in changes)
         {
-            (items, unreadable, lastChangeRevision) = (items.Remove(name), unreadable.Remove(name), revision);
+            (items, decodeErrorsByName, lastChangeRevision) = (items.Remove(name), decodeErrorsByName.Remove(name), revision);
             try
             {
                 if (pair is not null && JsonValueDeserializer.Read(pair, type) is { } value)
@@ -43,9 +43,9 @@ public sealed class PrefixSnapshot<T>
             catch (Exception error)
             {
                 // Constructors and converters of the type may throw anything.
-                unreadable = unreadable.Add(name, error);
+                decodeErrorsByName = decodeErrorsByName.Add(name, error);
             }
         }
-        return new PrefixSnapshot<T>(items, unreadable) { Revision = revision, LastChangeRevision = lastChangeRevision };
+        return new PrefixSnapshot<T>(items, decodeErrorsByName) { Revision = revision, LastChangeRevision = lastChangeRevision };
     }
 }

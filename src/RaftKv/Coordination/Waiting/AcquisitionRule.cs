@@ -3,7 +3,7 @@ namespace RaftKv.Coordination;
 /// <summary>Decides from the older keys of a wait queue whether a waiter may proceed, or which change it must wait for.</summary>
 internal abstract class AcquisitionRule
 {
-    private static readonly byte[] SharedValue = "shared"u8.ToArray();
+    private static readonly byte[] SharedLockMarker = "shared"u8.ToArray();
 
     /// <summary>One holder at a time, in arrival order.</summary>
     public static AcquisitionRule Exclusive { get; } = new ExclusiveRule();
@@ -15,7 +15,7 @@ internal abstract class AcquisitionRule
     public static AcquisitionRule Unlimited { get; } = new UnlimitedRule();
 
     /// <summary>The value of a caller's key. Clients that do not know the value treat the caller as exclusive.</summary>
-    public virtual ReadOnlyMemory<byte> Value => default;
+    public virtual ReadOnlyMemory<byte> WaiterKeyValue => default;
 
     /// <summary>What precedes the lease ID in a caller's key. If it is not empty, the caller does not read other keys with this prefix.</summary>
     public virtual string KeyPrefix => "";
@@ -68,7 +68,7 @@ internal abstract class AcquisitionRule
     // keys without it, so the values of the other keys still count.
     private sealed class SharedLockRule : AcquisitionRule
     {
-        public override ReadOnlyMemory<byte> Value => SharedValue;
+        public override ReadOnlyMemory<byte> WaiterKeyValue => SharedLockMarker;
 
         // Every release ignores leading zeros in a lease ID. An ID that another client has padded to 16 digits has fewer.
         public override string KeyPrefix => "0000000000000000";
@@ -82,7 +82,7 @@ internal abstract class AcquisitionRule
         public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
             UntilDeleted(predecessors.FirstOrDefault(IsExclusive));
 
-        private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedValue);
+        private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedLockMarker);
     }
 
     private sealed class UnlimitedRule : AcquisitionRule

@@ -11,7 +11,7 @@ internal static class InlineCompletion
     /// <summary>Runs a completion that a store's callers may be waiting for.</summary>
     public static void Complete(IKeyValueStore store, Action complete)
     {
-        using DedicatedThread.Scope scope = Scheduler.Of(StoreEnvironment.TimeProviderOf(store)).EnterContext();
+        using DedicatedThread.SynchronizationContextScope scope = Scheduler.Of(StoreEnvironment.TimeProviderOf(store)).EnterContext();
         complete();
     }
 }

@@ -32,24 +32,24 @@ internal static class KeyChangeWaiter
         {
             // The caller reads the keys again.
         }
-        catch (ObjectDisposedException closed)
+        catch (ObjectDisposedException disposedException)
         {
-            throw StoreClosedError(closed);
+            throw StoreClosedError(disposedException);
         }
     }
 
     /// <summary>Creates the exception for a wait whose watch has ended with its store.</summary>
-    public static RaftKvException StoreClosedError(ObjectDisposedException closed) =>
-        new("The store was closed.", WriteOutcome.NotApplied, inner: closed) { Error = RaftKvError.Stopped };
+    public static RaftKvException StoreClosedError(ObjectDisposedException disposedException) =>
+        new("The store was closed.", WriteOutcome.NotApplied, inner: disposedException) { Error = RaftKvError.Stopped };
 
     /// <summary>Like <see cref="WaitForChangeAsync"/>, for any change in one of several ranges.</summary>
     public static async ValueTask WaitForAnyChangeAsync(
         IKeyValueStore store, KeyRange[] ranges, long afterRevision, CancellationToken cancellationToken)
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task first = await Task.WhenAny(
+        Task firstCompletedTask = await Task.WhenAny(
             ranges.Select(keys => WaitForChangeAsync(store, keys, afterRevision, onlyDeletes: false, cancellation.Token).AsTask())).InPlace();
         InlineCompletion.Complete(store, cancellation.Cancel);
-        await first.InPlace();
+        await firstCompletedTask.InPlace();
     }
 }

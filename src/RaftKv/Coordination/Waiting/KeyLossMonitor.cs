@@ -8,9 +8,9 @@ namespace RaftKv.Coordination;
 /// <param name="key">The key.</param>
 /// <param name="isStillOwned">Whether a pair read from the key still belongs to the holder.</param>
 /// <param name="onLost">Notifies the holder of the loss.</param>
-/// <param name="ended">Canceled when the hold ends.</param>
+/// <param name="endedToken">Canceled when the hold ends.</param>
 internal sealed class KeyLossMonitor(
-    IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost, CancellationToken ended)
+    IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost, CancellationToken endedToken)
 {
     // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
     private static readonly TimeSpan WatchDelay = TimeSpan.FromMilliseconds(100);
@@ -26,22 +26,22 @@ internal sealed class KeyLossMonitor(
         set => _expectsDeletion = value;
     }
 
-    /// <summary>Whether it is time to <see cref="Watch"/>.</summary>
+    /// <summary>Whether it is time to <see cref="StartWatching"/>.</summary>
     public bool IsWatchDue => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_startedAt) >= WatchDelay;
 
     /// <summary>Watches the key until the hold ends. A second call does nothing.</summary>
-    public void Watch()
+    public void StartWatching()
     {
         if (Interlocked.Exchange(ref _isWatching, 1) == 0)
             _ = WatchAsync();
     }
 
     /// <summary>Reads the key once. A watch alone reports nothing while its member is partitioned, or while the thread pool is blocked.</summary>
-    public async ValueTask CheckAsync()
+    public async ValueTask CheckOwnershipAsync()
     {
         try
         {
-            await ReadAsync().InPlace();
+            await ReadRevisionIfOwnedAsync().InPlace();
         }
         catch (Exception failure) when (IsRequestFailure(failure))
         {
@@ -54,8 +54,8 @@ internal sealed class KeyLossMonitor(
         TraceSuppressor.Suppress();
         try
         {
-            while (await CoordinationRules.RetryAsync(ReadAsync, time, ended).InPlace() is { } revision)
-                await KeyChangeWaiter.WaitForChangeAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, ended).InPlace();
+            while (await CoordinationRules.RetryAsync(ReadRevisionIfOwnedAsync, time, endedToken).InPlace() is { } revision)
+                await KeyChangeWaiter.WaitForChangeAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, endedToken).InPlace();
         }
         catch (Exception failure) when (IsRequestFailure(failure))
         {
@@ -64,11 +64,11 @@ internal sealed class KeyLossMonitor(
     }
 
     // Returns the revision at which the key was intact, or null if it is not.
-    private async ValueTask<long?> ReadAsync()
+    private async ValueTask<long?> ReadRevisionIfOwnedAsync()
     {
-        RangeResult found = await store.RangeAsync(KeyRange.Single(key), cancellationToken: ended).InPlace();
-        if (found.Items is [var pair] && isStillOwned(pair))
-            return found.Revision;
+        RangeResult rangeResult = await store.RangeAsync(KeyRange.Single(key), cancellationToken: endedToken).InPlace();
+        if (rangeResult.Items is [var pair] && isStillOwned(pair))
+            return rangeResult.Revision;
         if (!ExpectsDeletion)
             onLost();
         return null;

@@ -9,10 +9,10 @@ namespace RaftKv.Coordination;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="time">The clock for periodic checks and timeouts.</param>
-/// <param name="customLeaseTime">
+/// <param name="customLeaseClock">
 /// The clock by which the store expires leases, if it is a different one. It may stand still, and then skip any amount of time.
 /// </param>
-internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimeProvider? customLeaseTime = null)
+internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimeProvider? customLeaseClock = null)
 {
     private const int IdleLeasesMax = 64;
 
@@ -22,15 +22,15 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     private static readonly TimeSpan RevokeTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly HashSet<HeldLease> _held = [];
+    private readonly HashSet<HeldLease> _heldLeases = [];
 
     // Idle leases are not renewed, so they expire unless they are reused soon.
-    private readonly List<(long Id, TimeSpan TimeToLive, long SentAt)> _idle = [];
-    private readonly TimeProvider _leaseTime = customLeaseTime ?? time;
+    private readonly List<(long Id, TimeSpan TimeToLive, long SentAt)> _idleLeases = [];
+    private readonly TimeProvider _leaseClock = customLeaseClock ?? time;
     private ITimer[]? _timers;
 
     // The interval that the timers were set to, or null while they are stopped.
-    private TimeSpan? _interval;
+    private TimeSpan? _checkInterval;
 
     /// <summary>Reuses an idle lease, or grants a new one.</summary>
     /// <param name="timeToLive">How long the lease lasts without a keep-alive.</param>
@@ -38,22 +38,22 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     /// <param name="cancellationToken">Cancels the wait. If the lease is still granted, it expires unused.</param>
     public async ValueTask<HeldLease> TakeAsync(TimeSpan timeToLive, bool forceNew, CancellationToken cancellationToken)
     {
-        if (!forceNew && TakeIdle(timeToLive) is { } idle)
-            return Track(new HeldLease(store, idle.Id, timeToLive, idle.SentAt, _leaseTime));
-        long sentAt = _leaseTime.GetTimestamp();
+        if (!forceNew && TakeIdle(timeToLive) is { } idleLease)
+            return Track(new HeldLease(store, idleLease.Id, timeToLive, idleLease.SentAt, _leaseClock));
+        long sentAt = _leaseClock.GetTimestamp();
         LeaseGrant grant = await store.Leases.GrantAsync(timeToLive, cancellationToken: cancellationToken).InPlace();
-        return Track(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseTime));
+        return Track(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseClock));
     }
 
     /// <summary>The IDs of the leases that this process holds, up to a maximum count.</summary>
     public long[] ListHeldLeaseIds(int countMax)
     {
         lock (_lock)
-            return [.. _held.Take(countMax).Select(static lease => lease.Id)];
+            return [.. _heldLeases.Take(countMax).Select(static lease => lease.Id)];
     }
 
     /// <summary>Starts to monitor the key that is attached to a lease.</summary>
-    public void Monitor(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost)
+    public void MonitorKey(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost)
     {
         lock (_lock)
             lease.Monitor = new KeyLossMonitor(store, time, key, isStillOwned, onLost, lease.EndedToken);
@@ -63,7 +63,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     public void Abandon(HeldLease lease)
     {
         lock (_lock)
-            _held.Remove(lease);
+            _heldLeases.Remove(lease);
         lease.NotifyEnded();
     }
 
@@ -72,10 +72,10 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     {
         lock (_lock)
         {
-            _held.Remove(lease);
-            if (_idle.Count < IdleLeasesMax)
+            _heldLeases.Remove(lease);
+            if (_idleLeases.Count < IdleLeasesMax)
             {
-                _idle.Add((lease.Id, lease.TimeToLive, lease.RenewalSentAt));
+                _idleLeases.Add((lease.Id, lease.TimeToLive, lease.RenewalSentAt));
                 return;
             }
         }
@@ -115,12 +115,12 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     {
         lock (_lock)
         {
-            _idle.RemoveAll(lease => _leaseTime.GetElapsedTime(lease.SentAt) >= lease.TimeToLive / 2);
-            int index = _idle.FindLastIndex(lease => lease.TimeToLive == timeToLive);
+            _idleLeases.RemoveAll(lease => _leaseClock.GetElapsedTime(lease.SentAt) >= lease.TimeToLive / 2);
+            int index = _idleLeases.FindLastIndex(lease => lease.TimeToLive == timeToLive);
             if (index < 0)
                 return null;
-            (long id, _, long sentAt) = _idle[index];
-            _idle.RemoveAt(index);
+            (long id, _, long sentAt) = _idleLeases[index];
+            _idleLeases.RemoveAt(index);
             return (id, sentAt);
         }
     }
@@ -129,62 +129,62 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     {
         lock (_lock)
         {
-            _held.Add(lease);
+            _heldLeases.Add(lease);
             // Restart the timers only to shorten the interval. Restarting them for every lease would postpone all renewals until a burst ends.
-            if (_interval is null || IntervalFor(lease) < _interval)
-                SetTimers(IntervalFor(lease));
+            if (_checkInterval is null || CheckIntervalFor(lease) < _checkInterval)
+                SetTimers(CheckIntervalFor(lease));
         }
         return lease;
     }
 
-    private static TimeSpan IntervalFor(HeldLease lease) => lease.TimeToLive / 40 < CheckIntervalMax ? lease.TimeToLive / 40 : CheckIntervalMax;
+    private static TimeSpan CheckIntervalFor(HeldLease lease) => lease.TimeToLive / 40 < CheckIntervalMax ? lease.TimeToLive / 40 : CheckIntervalMax;
 
     private void SetTimers(TimeSpan interval)
     {
-        _timers ??= customLeaseTime is null ? [TimerOf(time)] : [TimerOf(time), TimerOf(customLeaseTime)];
-        _interval = interval;
+        _timers ??= customLeaseClock is null ? [CreateTimer(time)] : [CreateTimer(time), CreateTimer(customLeaseClock)];
+        _checkInterval = interval;
         foreach (ITimer timer in _timers)
             timer.Change(interval, Timeout.InfiniteTimeSpan);
 
-        ITimer TimerOf(TimeProvider clock) =>
+        ITimer CreateTimer(TimeProvider clock) =>
             clock.CreateTimer(static pool => ((LeasePool)pool!).CheckLeases(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     private void CheckLeases()
     {
-        List<HeldLease> lost = [];
-        List<HeldLease> due = [];
+        List<HeldLease> lostLeases = [];
+        List<HeldLease> leasesToRenew = [];
         List<KeyLossMonitor> monitors = [];
         lock (_lock)
         {
-            foreach (HeldLease lease in _held)
+            foreach (HeldLease lease in _heldLeases)
             {
                 if (!lease.IsAlive)
-                    lost.Add(lease);
+                    lostLeases.Add(lease);
                 else if (lease.IsRenewalDue)
-                    due.Add(lease);
+                    leasesToRenew.Add(lease);
                 if (lease.Monitor is { IsWatchDue: true } monitor)
                     monitors.Add(monitor);
             }
-            foreach (HeldLease lease in due)
+            foreach (HeldLease lease in leasesToRenew)
                 lease.IsRenewing = true;
-            _held.ExceptWith(lost);
-            _interval = null;
-            if (_held.Count > 0)
-                SetTimers(_held.Min(IntervalFor));
+            _heldLeases.ExceptWith(lostLeases);
+            _checkInterval = null;
+            if (_heldLeases.Count > 0)
+                SetTimers(_heldLeases.Min(CheckIntervalFor));
         }
-        foreach (HeldLease lease in lost)
+        foreach (HeldLease lease in lostLeases)
             lease.NotifyEnded();
-        foreach (HeldLease lease in due)
+        foreach (HeldLease lease in leasesToRenew)
             _ = KeepAliveAsync(lease);
         foreach (KeyLossMonitor monitor in monitors)
-            monitor.Watch();
+            monitor.StartWatching();
     }
 
     private async Task KeepAliveAsync(HeldLease lease)
     {
         TraceSuppressor.Suppress();
-        long sentAt = _leaseTime.GetTimestamp();
+        long sentAt = _leaseClock.GetTimestamp();
         bool hasEnded = false;
         KeyLossMonitor? monitor = null;
         try
@@ -204,11 +204,11 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         lock (_lock)
         {
             lease.IsRenewing = false;
-            hasEnded = hasEnded && _held.Remove(lease);
+            hasEnded = hasEnded && _heldLeases.Remove(lease);
         }
         if (hasEnded)
             lease.NotifyEnded();
         else if (monitor is not null)
-            await monitor.CheckAsync().InPlace();
+            await monitor.CheckOwnershipAsync().InPlace();
     }
 }

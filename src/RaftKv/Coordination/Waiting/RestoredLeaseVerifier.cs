@@ -27,9 +27,9 @@ internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider t
     {
         if (revision < StoreRecovery.RevisionBump)
             return true;
-        long[] unconfirmed = [.. pairs.Where(MayPredateRestore).Select(static pair => pair.Lease).Distinct()];
-        await Task.WhenAll(unconfirmed.Select(lease => WaitForRenewalOrExpiryAsync(lease, revision, cancellationToken))).InPlace();
-        return unconfirmed.Length == 0;
+        long[] unconfirmedLeaseIds = [.. pairs.Where(MayPredateRestore).Select(static pair => pair.Lease).Distinct()];
+        await Task.WhenAll(unconfirmedLeaseIds.Select(leaseId => WaitForRenewalOrExpiryAsync(leaseId, revision, cancellationToken))).InPlace();
+        return unconfirmedLeaseIds.Length == 0;
 
         bool MayPredateRestore(KeyValue pair) =>
             pair.Lease != 0
@@ -37,18 +37,18 @@ internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider t
     }
 
     // Polls a lease until it has expired or was renewed. A renewal is detected by the expiry time moving forward.
-    private async Task WaitForRenewalOrExpiryAsync(long lease, long revision, CancellationToken cancellationToken)
+    private async Task WaitForRenewalOrExpiryAsync(long leaseId, long revision, CancellationToken cancellationToken)
     {
-        long start = time.GetTimestamp();
+        long startedAt = time.GetTimestamp();
         TimeSpan? firstExpiry = null;
         while (true)
         {
-            TimeSpan requestedAt = time.GetElapsedTime(start);
-            LeaseStatus? status = await store.Leases.GetAsync(lease, cancellationToken: cancellationToken).InPlace();
-            firstExpiry ??= time.GetElapsedTime(start) + status?.Remaining;
+            TimeSpan requestedAt = time.GetElapsedTime(startedAt);
+            LeaseStatus? status = await store.Leases.GetAsync(leaseId, cancellationToken: cancellationToken).InPlace();
+            firstExpiry ??= time.GetElapsedTime(startedAt) + status?.Remaining;
             if (requestedAt + status?.Remaining > firstExpiry + Tolerance)
             {
-                _confirmedRevisionByLease[lease] = revision;
+                _confirmedRevisionByLease[leaseId] = revision;
                 return;
             }
             // Pause after the expiry too, because the lease's keys may be deleted slightly later.

@@ -33,10 +33,10 @@ internal static class StoreEnvironment
 
     /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
     public static TimeProvider TimeProviderOf(IKeyValueStore store) =>
-        EmbeddedStoreOf(store)?.Time ?? (UnwrapDecorators(store) as IRemoteStore)?.Time ?? ContinuousClock.Instance;
+        EmbeddedStoreOf(store)?.TimeProvider ?? (UnwrapDecorators(store) as IRemoteStore)?.TimeProvider ?? ContinuousClock.Instance;
 
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
-    public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseTime;
+    public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseClock;
 
     /// <summary>Generates a random number for use as a unique ID.</summary>
     public static long NextRandom(IKeyValueStore store) => EmbeddedStoreOf(store)?.NextRandom() ?? Scheduler.Of(TimeProviderOf(store)).NextRandom();

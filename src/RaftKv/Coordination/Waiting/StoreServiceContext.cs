@@ -10,7 +10,7 @@ internal sealed record StoreServiceContext(IServiceProvider Services, string? Se
     private static readonly ConditionalWeakTable<IKeyValueStore, StoreServiceContext> ContextsByStore = [];
 
     public static StoreServiceContext? Find(IKeyValueStore store) =>
-        ContextsByStore.TryGetValue(StoreEnvironment.UnwrapDecorators(store), out StoreServiceContext? owner) ? owner : null;
+        ContextsByStore.TryGetValue(StoreEnvironment.UnwrapDecorators(store), out StoreServiceContext? context) ? context : null;
 
     public T Register<T>(T store)
         where T : IKeyValueStore

@@ -6,13 +6,13 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
     // Timers do not support much longer delays.
     private static readonly TimeSpan TimerDelayMax = TimeSpan.FromDays(1);
 
-    private readonly long _start = time.GetTimestamp();
+    private readonly long _startedAt = time.GetTimestamp();
 
     public TimeSpan Timeout => timeout;
 
     public bool IsExpired => Remaining <= TimeSpan.Zero;
 
-    public TimeSpan Remaining => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerDelayMax : timeout - time.GetElapsedTime(_start);
+    public TimeSpan Remaining => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerDelayMax : timeout - time.GetElapsedTime(_startedAt);
 
     /// <summary>
     /// Like <see cref="KeyChangeWaiter.WaitForChangeAsync"/>, but also returns at the deadline. The caller must check its condition.
@@ -25,8 +25,8 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
     /// <returns>The waiter that may proceed without reading the wait queue, or null.</returns>
     public async ValueTask<WaitEntry?> WaitForReleaseAsync(WaitEntry entry, CancellationToken cancellationToken)
     {
-        await WaitAsync(token => new ValueTask(entry.Released.WaitAsync(token)), cancellationToken).InPlace();
-        return entry.Released.IsCompleted ? await entry.Released.InPlace() : null;
+        await WaitAsync(token => new ValueTask(entry.ReleasedTask.WaitAsync(token)), cancellationToken).InPlace();
+        return entry.ReleasedTask.IsCompleted ? await entry.ReleasedTask.InPlace() : null;
     }
 
     /// <summary>Runs a wait, and cancels it at the timeout. It may also return earlier, so the caller must check its condition.</summary>
@@ -36,12 +36,12 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
         if (remaining <= TimeSpan.Zero)
             return;
         using CancellationTokenSource timeoutSource = new(remaining < TimerDelayMax ? remaining : TimerDelayMax, time);
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeoutSource.Token);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeoutSource.Token);
         try
         {
-            await wait(linked.Token).InPlace();
+            await wait(linkedCancellation.Token).InPlace();
         }
-        catch (OperationCanceledException) when (linked.IsCancellationRequested)
+        catch (OperationCanceledException) when (linkedCancellation.IsCancellationRequested)
         {
             // If the caller canceled, throw with the caller's own token, so that it recognizes the exception. Otherwise the deadline has passed.
             cancellationToken.ThrowIfCancellationRequested();

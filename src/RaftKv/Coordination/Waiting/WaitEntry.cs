@@ -5,7 +5,7 @@ namespace RaftKv.Coordination;
 /// <summary>A holder's or waiter's key in a wait queue, and the lease that the key is attached to.</summary>
 internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
 {
-    private readonly TaskCompletionSource<WaitEntry?> _released = new();
+    private readonly TaskCompletionSource<WaitEntry?> _releasedSignal = new();
     private LocalWaiterRegistry? _localWaiters;
     private int _isReleased;
     private volatile bool _isLost;
@@ -32,16 +32,16 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     /// Completes when this process stops maintaining the key. The result is the waiter that may proceed at once, if there is one. All other waiters
     /// must read the store.
     /// </summary>
-    public Task<WaitEntry?> Released => _released.Task;
+    public Task<WaitEntry?> ReleasedTask => _releasedSignal.Task;
 
     /// <summary>A transaction condition that is true while the key exists.</summary>
-    public Compare Guard => Compare.CreateRevision(KeyRange.Single(key)).Equal(revision);
+    public Compare CreateRevisionGuard => Compare.CreateRevision(KeyRange.Single(key)).Equal(revision);
 
     /// <summary>A transaction condition that is true while the key is attached to the lease. A detached key is not in the queue.</summary>
     public Compare LeaseGuard => Compare.Lease(KeyRange.Single(key)).Equal(lease.Id);
 
     /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
-    public void StartMonitoring() => leases.Monitor(lease, key, pair => pair.CreateRevision == revision && pair.Lease == lease.Id, MarkLost);
+    public void StartMonitoring() => leases.MonitorKey(lease, key, pair => pair.CreateRevision == revision && pair.Lease == lease.Id, MarkLost);
 
     /// <summary>Called when the key was deleted, or no longer belongs to the holder.</summary>
     public void MarkLost()
@@ -62,7 +62,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
             static entry =>
             {
                 if (Volatile.Read(ref ((WaitEntry)entry!)._isReleased) == 0)
-                    ((WaitEntry)entry!).SignalReleased(next: null);
+                    ((WaitEntry)entry!).SignalReleased(successor: null);
             },
             this);
     }
@@ -73,7 +73,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return;
         lease.NotifyEnded();
-        SignalReleased(next: null);
+        SignalReleased(successor: null);
         await leases.ReturnAsync(lease).InPlace();
     }
 
@@ -87,9 +87,9 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
-            if (lease.IsAlive && await DeleteAsync(needsOutcome).InPlace() is (IsDeleted: true, var next))
+            if (lease.IsAlive && await DeleteKeyAsync(needsOutcome).InPlace() is (IsDeleted: true, var successor))
             {
-                SignalReleased(next);
+                SignalReleased(successor);
                 await leases.ReturnAsync(lease).InPlace();
                 return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
             }
@@ -98,50 +98,51 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         {
             outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
         }
-        SignalReleased(next: null);
+        SignalReleased(successor: null);
         await leases.DiscardAsync(lease).InPlace();
         return outcome;
     }
 
-    private async ValueTask<(bool IsDeleted, WaitEntry? Next)> DeleteAsync(bool needsOutcome)
+    private async ValueTask<(bool IsDeleted, WaitEntry? Next)> DeleteKeyAsync(bool needsOutcome)
     {
         // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
-        Transaction delete = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
-        if (!IsExclusiveHolder || Successor is not { } next)
-            return (await (needsOutcome ? TryDeleteAsync(delete) : DeleteWithoutResultAsync(delete)).InPlace(), null);
+        Transaction deleteTransaction = Transaction.When(CreateRevisionGuard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
+        if (!IsExclusiveHolder || Successor is not { } successor)
+            return (await (needsOutcome ? TryDeleteAsync(deleteTransaction) : DeleteWithoutResultAsync(deleteTransaction)).InPlace(), null);
 
         // An exclusive holder has no older keys, so its successor acquires the hold, unless the successor has lost its own key. Checking that in the
         // same transaction saves a read. See HandoverTests.
         TransactionResult? result =
-            await store.TryCommitAsync(delete.Then(Operation.Nested(Transaction.When(next.Guard, next.LeaseGuard)))).InPlace();
+            await store.TryCommitAsync(
+                deleteTransaction.Then(Operation.Nested(Transaction.When(successor.CreateRevisionGuard, successor.LeaseGuard)))).InPlace();
         bool isConfirmed = result is { Succeeded: true, Results: [_, TransactionResult { Succeeded: true }] };
-        return (result is null or { Succeeded: true }, isConfirmed ? next : null);
+        return (result is null or { Succeeded: true }, isConfirmed ? successor : null);
     }
 
-    private async ValueTask<bool> TryDeleteAsync(Transaction delete) =>
-        await store.TryCommitAsync(delete).InPlace() is null or { Succeeded: true };
+    private async ValueTask<bool> TryDeleteAsync(Transaction deleteTransaction) =>
+        await store.TryCommitAsync(deleteTransaction).InPlace() is null or { Succeeded: true };
 
     // Waits only for the commit, not for the result. The key is then gone for the next waiter, whether or not it still existed. If the key was
     // already gone, the lease has expired too, and the lease's next user detects that.
-    private async ValueTask<bool> DeleteWithoutResultAsync(Transaction delete)
+    private async ValueTask<bool> DeleteWithoutResultAsync(Transaction deleteTransaction)
     {
         // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
         if (store is not KeyValueStore member)
-            return await TryDeleteAsync(delete).InPlace();
+            return await TryDeleteAsync(deleteTransaction).InPlace();
         try
         {
-            await member.CommitAsync(delete).InPlace();
+            await member.CommitAsync(deleteTransaction).InPlace();
             return true;
         }
         catch (RaftKvException failure) when (failure is { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied })
         {
-            return await TryDeleteAsync(delete).InPlace();
+            return await TryDeleteAsync(deleteTransaction).InPlace();
         }
     }
 
-    private void SignalReleased(WaitEntry? next)
+    private void SignalReleased(WaitEntry? successor)
     {
         _localWaiters?.Remove(this);
-        InlineCompletion.Complete(store, () => _released.TrySetResult(next));
+        InlineCompletion.Complete(store, () => _releasedSignal.TrySetResult(successor));
     }
 }

@@ -20,7 +20,7 @@ internal sealed class WaitQueue(
     private const int PageSizeWithValuesMax = 4;
     private const int PageGrowthFactor = 4;
 
-    private readonly byte[] _prefix = KeyRange.Bytes(name + "/");
+    private readonly byte[] _prefix = KeyRange.ToUtf8(name + "/");
 
     private enum WaitResult
     {
@@ -39,24 +39,24 @@ internal sealed class WaitQueue(
     public bool IsContender(KeyValue pair) => IsDirectChildKey(pair) && LockKeyMatcher.Matches(pair);
 
     /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
-    public async ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult found, CancellationToken cancellationToken)
+    public async ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult page, CancellationToken cancellationToken)
     {
-        if (StoreEnvironment.IsEmbedded(store) || found.Items.Any(static pair => pair.Lease != 0)
-            || !found.Items.Any(pair => IsDirectChildKey(pair) && LockKeyMatcher.CouldMatch(pair)))
+        if (StoreEnvironment.IsEmbedded(store) || page.Items.Any(static pair => pair.Lease != 0)
+            || !page.Items.Any(pair => IsDirectChildKey(pair) && LockKeyMatcher.CouldMatch(pair)))
         {
-            return [.. found.Items.Where(IsContender)];
+            return [.. page.Items.Where(IsContender)];
         }
         // Sort by value, because etcd 3.7 otherwise omits the leases from a keys-only read.
-        RangeOptions withLeases = new()
+        RangeOptions optionsWithLeases = new()
         {
             SortBy = SortBy.Value,
             KeysOnly = true,
-            CreateRevisionMin = found.Items.Min(static pair => pair.CreateRevision),
-            CreateRevisionMax = found.Items.Max(static pair => pair.CreateRevision),
+            CreateRevisionMin = page.Items.Min(static pair => pair.CreateRevision),
+            CreateRevisionMax = page.Items.Max(static pair => pair.CreateRevision),
         };
-        RangeResult reread = await store.RangeAsync(Keys, withLeases, cancellationToken).InPlace();
-        HashSet<string> contenders = [.. reread.Items.Where(IsContender).Select(static pair => pair.KeyText)];
-        return [.. found.Items.Where(pair => contenders.Contains(pair.KeyText))];
+        RangeResult rereadPage = await store.RangeAsync(Keys, optionsWithLeases, cancellationToken).InPlace();
+        HashSet<string> contenders = [.. rereadPage.Items.Where(IsContender).Select(static pair => pair.KeyText)];
+        return [.. page.Items.Where(pair => contenders.Contains(pair.KeyText))];
     }
 
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
@@ -93,22 +93,24 @@ internal sealed class WaitQueue(
     }
 
     /// <summary>The oldest key of the queue with its value, or null if the queue is empty; and the revision of the read.</summary>
-    public async ValueTask<(KeyValue? First, long Revision)> FirstAsync(CancellationToken cancellationToken)
+    public async ValueTask<(KeyValue? First, long Revision)> ReadFirstContenderAsync(CancellationToken cancellationToken)
     {
         for (int limit = 1; ; limit = NextPageSize(limit))
         {
             RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageSizeWithValuesMax };
-            RangeResult found = await store.RangeAsync(Keys, oldestFirst, cancellationToken).InPlace();
-            if (await SelectContendersAsync(found, oldestFirst, cancellationToken).InPlace() is not [var first, ..])
+            RangeResult page = await store.RangeAsync(Keys, oldestFirst, cancellationToken).InPlace();
+            if (await SelectContendersAsync(page, oldestFirst, cancellationToken).InPlace() is not [var firstContender, ..])
             {
-                if (found.More)
+                if (page.More)
                     continue;
-                return (null, found.Revision);
+                return (null, page.Revision);
             }
-            KeyValue? withValue = oldestFirst.KeysOnly ? await store.GetAsync(first.Key, cancellationToken: cancellationToken).InPlace() : first;
+            KeyValue? contenderWithValue = oldestFirst.KeysOnly
+                ? await store.GetAsync(firstContender.Key, cancellationToken: cancellationToken).InPlace()
+                : firstContender;
             // The key may have been deleted between the two reads.
-            if (withValue?.CreateRevision == first.CreateRevision)
-                return (withValue, found.Revision);
+            if (contenderWithValue?.CreateRevision == firstContender.CreateRevision)
+                return (contenderWithValue, page.Revision);
         }
     }
 
@@ -116,16 +118,16 @@ internal sealed class WaitQueue(
 
     private bool IsDirectChildKey(KeyValue pair) => !pair.Key.Span[_prefix.Length..].Contains((byte)'/');
 
-    private ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult found, RangeOptions readOptions, CancellationToken cancellationToken) =>
-        readOptions.KeysOnly ? SelectContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsContender)]);
+    private ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult page, RangeOptions readOptions, CancellationToken cancellationToken) =>
+        readOptions.KeysOnly ? SelectContendersAsync(page, cancellationToken) : new([.. page.Items.Where(IsContender)]);
 
     private async ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitInStoreAsync(
         Waiter waiter, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        for (bool forceNew = false; ; forceNew = true)
+        for (bool forceNewLease = false; ; forceNewLease = true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            HeldLease lease = await leases.TakeAsync(timeToLive, forceNew, cancellationToken).InPlace();
+            HeldLease lease = await leases.TakeAsync(timeToLive, forceNewLease, cancellationToken).InPlace();
             bool isHeld = false;
             try
             {
@@ -151,16 +153,16 @@ internal sealed class WaitQueue(
     private async ValueTask<(WaitResult Result, WaitEntry? WaitEntry, KeyValue? Blocker)> EnterAndWaitAsync(
         HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.EndedToken);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.EndedToken);
         try
         {
-            (WaitEntry? entry, long count) = await EnterAsync(lease, waiter, linked.Token).InPlace();
+            (WaitEntry? entry, long count) = await EnterAsync(lease, waiter, linkedCancellation.Token).InPlace();
             if (entry is null)
                 return (WaitResult.Lost, null, null);
             waiter.Ticket.MarkEntered();
             (WaitResult result, KeyValue? blocker) = waiter.Rule.AdmitsImmediately(count)
                 ? (WaitResult.Acquired, null)
-                : await WaitForPredecessorsAsync(entry, waiter, linked.Token).InPlace();
+                : await WaitForPredecessorsAsync(entry, waiter, linkedCancellation.Token).InPlace();
             return (result, entry, blocker);
         }
         catch (RaftKvException expired) when (expired.Error == RaftKvError.LeaseNotFound)
@@ -168,7 +170,7 @@ internal sealed class WaitQueue(
             // The lease expired unnoticed, in the pool or during a process pause.
             return (WaitResult.Lost, null, null);
         }
-        catch (OperationCanceledException) when (linked.IsCancellationRequested)
+        catch (OperationCanceledException) when (linkedCancellation.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
             return (WaitResult.Lost, null, null);
@@ -179,17 +181,17 @@ internal sealed class WaitQueue(
     // comes from a delayed write by the lease's previous user.
     private async ValueTask<(WaitEntry? WaitEntry, long Count)> EnterAsync(HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
     {
-        byte[] key = [.. _prefix, .. KeyRange.Bytes(waiter.Rule.KeyPrefix + lease.Id.ToString("x", CultureInfo.InvariantCulture))];
-        TransactionResult? entered = await store.TryCommitAsync(
+        byte[] key = [.. _prefix, .. KeyRange.ToUtf8(waiter.Rule.KeyPrefix + lease.Id.ToString("x", CultureInfo.InvariantCulture))];
+        TransactionResult? enterResult = await store.TryCommitAsync(
             Transaction.When(Compare.CreateRevision(KeyRange.Single(key)).Equal(0)).Then(
                 Operation.Put(key, waiter.Value, new PutOptions { Lease = lease.Id }),
                 Operation.Range(Keys, new RangeOptions { CountOnly = true })),
             cancellationToken).InPlace();
-        if (entered is not { Succeeded: true })
+        if (enterResult is not { Succeeded: true })
             return (null, 0);
-        WaitEntry entry = new(store, leases, lease, key, entered.Revision);
+        WaitEntry entry = new(store, leases, lease, key, enterResult.Revision);
         entry.Register(localWaiters);
-        return (entry, ((RangeResult)entered.Results[1]).Count);
+        return (entry, ((RangeResult)enterResult.Results[1]).Count);
     }
 
     private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForPredecessorsAsync(
@@ -205,22 +207,22 @@ internal sealed class WaitQueue(
                 (predecessors, revision) = await ReadPredecessorsAsync(rule, entry, isLocal: false, cancellationToken).InPlace();
             if (predecessors is null)
                 return (WaitResult.Lost, null);
-            if (rule.ChangeToAwait(Keys, predecessors) is not { } awaited)
+            if (rule.ChangeToAwait(Keys, predecessors) is not { } awaitedChange)
             {
-                bool isIntact = !rule.MustSignalSuccessor || await SignalSuccessorAsync(entry, cancellationToken).InPlace();
-                return (isIntact ? WaitResult.Acquired : WaitResult.Lost, null);
+                bool isEntryIntact = !rule.MustSignalSuccessor || await SignalSuccessorAsync(entry, cancellationToken).InPlace();
+                return (isEntryIntact ? WaitResult.Acquired : WaitResult.Lost, null);
             }
             ticket.MarkBlocked();
             if (deadline.IsExpired)
-                return (WaitResult.TimedOut, awaited.Blocker);
-            if (awaited.IsSingleKeyDeletion && localWaiters.Find(awaited.Blocker) is { } predecessor)
+                return (WaitResult.TimedOut, awaitedChange.Blocker);
+            if (awaitedChange.IsSingleKeyDeletion && localWaiters.Find(awaitedChange.Blocker) is { } predecessor)
             {
                 predecessor.Successor = entry;
                 if (await deadline.WaitForReleaseAsync(predecessor, cancellationToken).InPlace() == entry)
                     return (WaitResult.Acquired, null);
             }
             else
-                await deadline.WaitForChangeAsync(store, awaited.Keys, revision, awaited.OnlyDeletes, cancellationToken).InPlace();
+                await deadline.WaitForChangeAsync(store, awaitedChange.Keys, revision, awaitedChange.OnlyDeletes, cancellationToken).InPlace();
             seenRevision = revision;
         }
     }
@@ -241,14 +243,14 @@ internal sealed class WaitQueue(
                 KeysOnly = !rule.ReadsValues && limit > PageSizeWithValuesMax,
                 Serializable = isLocal,
             };
-            RangeResult found = rule.KeyPrefix.Length == 0
+            RangeResult page = rule.KeyPrefix.Length == 0
                 ? await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace()
                 : await ReadOutsidePrefixAsync(rule.KeyPrefix, ownEntry, newestFirst, cancellationToken).InPlace();
-            List<KeyValue> predecessors = await SelectContendersAsync(found, newestFirst, cancellationToken).InPlace();
+            List<KeyValue> predecessors = await SelectContendersAsync(page, newestFirst, cancellationToken).InPlace();
             if (ownEntry is not null && predecessors.RemoveAll(pair => pair.CreateRevision == ownEntry.Revision) == 0)
-                return (null, found.Revision);
-            if (!found.More || rule.HasEnoughPredecessors(predecessors))
-                return (predecessors, found.Revision);
+                return (null, page.Revision);
+            if (!page.More || rule.HasEnoughPredecessors(predecessors))
+                return (predecessors, page.Revision);
         }
     }
 
@@ -256,12 +258,12 @@ internal sealed class WaitQueue(
     private async ValueTask<RangeResult> ReadOutsidePrefixAsync(
         string prefix, WaitEntry? ownEntry, RangeOptions pageOptions, CancellationToken cancellationToken)
     {
-        KeyRange skipped = KeyRange.Prefix($"{name}/{prefix}");
-        List<KeyRange> ranges = [KeyRange.Between(skipped.End!.Value, Keys.End!.Value), KeyRange.Between(_prefix, skipped.Start)];
+        KeyRange skippedRange = KeyRange.Prefix($"{name}/{prefix}");
+        List<KeyRange> ranges = [KeyRange.Between(skippedRange.End!.Value, Keys.End!.Value), KeyRange.Between(_prefix, skippedRange.Start)];
         if (ownEntry is not null)
             ranges.Add(KeyRange.Single(ownEntry.Key));
-        Transaction read = Transaction.Always([.. ranges.Select(range => Operation.Range(range, pageOptions))]);
-        TransactionResult result = await store.TransactAsync(read, cancellationToken).InPlace();
+        Transaction readTransaction = Transaction.Always([.. ranges.Select(range => Operation.Range(range, pageOptions))]);
+        TransactionResult result = await store.TransactAsync(readTransaction, cancellationToken).InPlace();
         RangeResult[] pages = [.. result.Results.Cast<RangeResult>()];
         return new RangeResult
         {
@@ -274,9 +276,10 @@ internal sealed class WaitQueue(
 
     private async ValueTask<bool> SignalSuccessorAsync(WaitEntry entry, CancellationToken cancellationToken)
     {
-        PutOptions keepValue = new() { Lease = entry.Lease.Id, KeepsValue = true };
-        Transaction signal = Transaction.When(entry.Guard, entry.LeaseGuard).Then(Operation.Put(entry.Key, default, keepValue));
-        return await store.TryCommitAsync(signal, cancellationToken).InPlace() is null or { Succeeded: true };
+        PutOptions keepValueOptions = new() { Lease = entry.Lease.Id, KeepsValue = true };
+        Transaction signalTransaction = Transaction.When(entry.CreateRevisionGuard, entry.LeaseGuard).Then(
+            Operation.Put(entry.Key, default, keepValueOptions));
+        return await store.TryCommitAsync(signalTransaction, cancellationToken).InPlace() is null or { Succeeded: true };
     }
 
     private sealed record Waiter(AcquisitionRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, WaiterConcurrencyLimiter.Ticket Ticket);

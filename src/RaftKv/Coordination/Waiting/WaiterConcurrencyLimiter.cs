@@ -5,12 +5,12 @@ namespace RaftKv.Coordination;
 /// </summary>
 /// <remarks>
 /// A caller is admitted until it acquires the hold or gives up, so holders are not limited. Each admitted caller has its own key, so a caller of
-/// another process waits behind at most <see cref="AdmittedMax"/> waiters of this one.
+/// another process waits behind at most <see cref="AdmittedWaitersMax"/> waiters of this one.
 /// </remarks>
 internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 {
     /// <summary>The maximum number of admitted callers per name.</summary>
-    public const int AdmittedMax = 32;
+    public const int AdmittedWaitersMax = 32;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, TicketQueue> _queues = [];
@@ -44,9 +44,9 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
             if (!_queues.TryGetValue(name, out TicketQueue? queue))
                 _queues.Add(name, queue = new TicketQueue(name));
             ticket = new Ticket(this, queue, isExclusive);
-            queue.Queued.AddLast(ticket.Node);
+            queue.QueuedTickets.AddLast(ticket.QueueNode);
         }
-        Dispatch(ticket.TicketQueue);
+        DispatchNotifications(ticket.TicketQueue);
         return ticket;
     }
 
@@ -56,55 +56,55 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         lock (_lock)
         {
             queue.Transition(ticket, state);
-            while (outage is not null && queue.Queued.First?.Value is { } queued)
-                queue.Decide(queued, State.Ended, outage);
+            while (outage is not null && queue.QueuedTickets.First?.Value is { } queuedTicket)
+                queue.DecideAdmission(queuedTicket, State.Ended, outage);
         }
-        Dispatch(queue);
+        DispatchNotifications(queue);
     }
 
     private void MarkTimedOut(Ticket ticket)
     {
         lock (_lock)
             ticket.TicketQueue.TimedOutTickets.Enqueue(ticket);
-        Dispatch(ticket.TicketQueue);
+        DispatchNotifications(ticket.TicketQueue);
     }
 
     // Notifies the admitted and refused callers. They continue inline and may re-enter this method, so one thread notifies them in a loop. Recursion
     // would overflow the stack on a long queue.
-    private void Dispatch(TicketQueue queue)
+    private void DispatchNotifications(TicketQueue queue)
     {
         for (bool isDispatcher = false; ; isDispatcher = true)
         {
-            Ticket? next;
+            Ticket? nextTicket;
             lock (_lock)
             {
                 if (queue.IsDispatching && !isDispatcher)
                     return;
-                queue.IsDispatching = (next = queue.NextTicketToNotify()) is not null;
-                if (next is null)
+                queue.IsDispatching = (nextTicket = queue.NextTicketToNotify()) is not null;
+                if (nextTicket is null)
                 {
                     if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Name) == queue)
                         _queues.Remove(queue.Name);
                     return;
                 }
             }
-            InlineCompletion.Complete(store, next.AdmissionDecided.SetResult);
+            InlineCompletion.Complete(store, nextTicket.AdmissionDecided.SetResult);
         }
     }
 
     /// <summary>One caller's position. Its state is guarded by the admission's lock.</summary>
     internal sealed class Ticket : IDisposable
     {
-        private readonly WaiterConcurrencyLimiter _admission;
+        private readonly WaiterConcurrencyLimiter _limiter;
 
-        public Ticket(WaiterConcurrencyLimiter admission, TicketQueue queue, bool isExclusive) =>
-            (_admission, TicketQueue, IsExclusive, Node) = (admission, queue, isExclusive, new LinkedListNode<Ticket>(this));
+        public Ticket(WaiterConcurrencyLimiter limiter, TicketQueue queue, bool isExclusive) =>
+            (_limiter, TicketQueue, IsExclusive, QueueNode) = (limiter, queue, isExclusive, new LinkedListNode<Ticket>(this));
 
         public TicketQueue TicketQueue { get; }
 
         public bool IsExclusive { get; }
 
-        public LinkedListNode<Ticket> Node { get; }
+        public LinkedListNode<Ticket> QueueNode { get; }
 
         public State State { get; set; }
 
@@ -121,7 +121,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 await deadline.WaitAsync(token => new ValueTask(AdmissionDecided.Task.WaitAsync(token)), cancellationToken).InPlace();
             if (!AdmissionDecided.Task.IsCompleted)
             {
-                _admission.MarkTimedOut(this);
+                _limiter.MarkTimedOut(this);
                 await AdmissionDecided.Task.WaitAsync(cancellationToken).InPlace();
             }
             return Outage is null
@@ -133,14 +133,14 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 { Error = Outage.Error };
         }
 
-        public void MarkEntered() => _admission.Transition(this, State.Entered);
+        public void MarkEntered() => _limiter.Transition(this, State.Entered);
 
-        public void MarkBlocked() => _admission.Transition(this, State.Blocked);
+        public void MarkBlocked() => _limiter.Transition(this, State.Blocked);
 
         /// <summary>Fails all queued callers. Otherwise each would wait for a request timeout of its own, one after another.</summary>
-        public void ReportOutage(RaftKvException outage) => _admission.Transition(this, State.Ended, outage);
+        public void ReportOutage(RaftKvException outage) => _limiter.Transition(this, State.Ended, outage);
 
-        public void Dispose() => _admission.Transition(this, State.Ended);
+        public void Dispose() => _limiter.Transition(this, State.Ended);
     }
 
     /// <summary>The callers of one name.</summary>
@@ -154,33 +154,33 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
         public string Name => name;
 
-        public LinkedList<Ticket> Queued { get; } = new();
+        public LinkedList<Ticket> QueuedTickets { get; } = new();
 
         /// <summary>Callers whose timeout has passed while they were queued. Some may have been admitted since.</summary>
         public Queue<Ticket> TimedOutTickets { get; } = new();
 
         public bool IsDispatching { get; set; }
 
-        public bool IsEmpty => _admittedCount == 0 && Queued.Count == 0;
+        public bool IsEmpty => _admittedCount == 0 && QueuedTickets.Count == 0;
 
         /// <summary>Admits or refuses callers, and returns the next one to notify, or null.</summary>
         public Ticket? NextTicketToNotify()
         {
-            while (Queued.First?.Value is { } first && _admittedCount < AdmittedMax
-                && (_enteringCount == 0 || !(first.IsExclusive || _isEnteringExclusive)))
+            while (QueuedTickets.First?.Value is { } firstTicket && _admittedCount < AdmittedWaitersMax
+                && (_enteringCount == 0 || !(firstTicket.IsExclusive || _isEnteringExclusive)))
             {
-                _isEnteringExclusive = first.IsExclusive;
-                Decide(first, State.Entering);
+                _isEnteringExclusive = firstTicket.IsExclusive;
+                DecideAdmission(firstTicket, State.Entering);
             }
-            while (TimedOutTickets.TryPeek(out Ticket? overdue) && (_blockedCount > 0 || overdue.State != State.Queued))
+            while (TimedOutTickets.TryPeek(out Ticket? timedOutTicket) && (_blockedCount > 0 || timedOutTicket.State != State.Queued))
             {
                 if (TimedOutTickets.Dequeue().State == State.Queued)
-                    Decide(overdue, State.Ended);
+                    DecideAdmission(timedOutTicket, State.Ended);
             }
-            return _ticketsToNotify.TryDequeue(out Ticket? next) ? next : null;
+            return _ticketsToNotify.TryDequeue(out Ticket? nextTicket) ? nextTicket : null;
         }
 
-        public void Decide(Ticket ticket, State state, RaftKvException? outage = null)
+        public void DecideAdmission(Ticket ticket, State state, RaftKvException? outage = null)
         {
             Transition(ticket, state);
             ticket.Outage = outage;
@@ -190,7 +190,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         public void Transition(Ticket ticket, State state)
         {
             if (ticket.State == State.Queued)
-                Queued.Remove(ticket.Node);
+                QueuedTickets.Remove(ticket.QueueNode);
             AdjustCounts(ticket.State, -1);
             AdjustCounts(ticket.State = state, 1);
         }

@@ -29,7 +29,7 @@ internal sealed class CreateRevisionIndex
     public long VisitedCount { get; private set; }
 
     /// <summary>Returns the same result as the snapshot would, or null if the index cannot serve the query.</summary>
-    public Found? TryRange(MvccReadTransaction snapshot, RangeQuery query)
+    public Found? TryReadRange(MvccReadTransaction snapshot, RangeQuery query)
     {
         if (query is not { Target: RangeTarget.CreateRevision, Limit: > 0, Revision: <= 0, CountOnly: false, ModRevisionMin: 0, ModRevisionMax: 0 }
             || query.CreateRevisionMin < 0 || query.CreateRevisionMax < 0)
@@ -40,7 +40,7 @@ internal sealed class CreateRevisionIndex
         byte[][] keys;
         lock (_lock)
         {
-            if (Update(snapshot, query, count) is not { } range)
+            if (UpdateIndexedRange(snapshot, query, count) is not { } range)
                 return null;
             keys = [.. range.KeysCreatedBetween(query.CreateRevisionMin, query.CreateRevisionMax).Take((int)query.Limit + 1)];
         }
@@ -56,7 +56,7 @@ internal sealed class CreateRevisionIndex
     }
 
     // Returns the range as of the snapshot. Returns null if it is too large, or if a concurrent read has moved it to a newer revision.
-    private IndexedRange? Update(MvccReadTransaction snapshot, RangeQuery query, long count)
+    private IndexedRange? UpdateIndexedRange(MvccReadTransaction snapshot, RangeQuery query, long count)
     {
         IndexedRange? range = _ranges.Find(cached => cached.Matches(query));
         if (range?.Revision > snapshot.Revision)
@@ -65,12 +65,12 @@ internal sealed class CreateRevisionIndex
             _ranges.Remove(range);
         if (range is null || !TryApplyChanges(snapshot, range, count) || range.Count != count)
             range = Scan(snapshot, query);
-        if (range.Bytes > BytesMax)
+        if (range.SizeBytes > BytesMax)
             return null;
         range.Revision = snapshot.Revision;
         _ranges.Add(range);
-        for (long bytes = _ranges.Sum(static cached => cached.Bytes); bytes > BytesMax; _ranges.RemoveAt(0))
-            bytes -= _ranges[0].Bytes;
+        for (long bytes = _ranges.Sum(static cached => cached.SizeBytes); bytes > BytesMax; _ranges.RemoveAt(0))
+            bytes -= _ranges[0].SizeBytes;
         return range;
     }
 
@@ -96,7 +96,7 @@ internal sealed class CreateRevisionIndex
         KeyRange keys = query.RangeEnd.Span is [0] ? KeyRange.From(query.Key) : KeyRange.Between(query.Key, query.RangeEnd);
         IndexedRange range = new(keys, query.Order == RangeOrder.Descending ? -1 : 1);
         foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(new SnapshotView(snapshot), keys, revision: 0)
-            .TakeWhile(_ => range.Bytes <= BytesMax))
+            .TakeWhile(_ => range.SizeBytes <= BytesMax))
         {
             range.Apply(ChangeKind.Put, pair.Key.ToArray(), pair.CreateRevision);
             VisitedCount++;
@@ -109,41 +109,41 @@ internal sealed class CreateRevisionIndex
     {
         private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right));
 
-        private readonly SortedDictionary<byte[], long> _ranks = new(KeyOrder);
-        private readonly SortedSet<(long Rank, byte[] Key)> _sorted = new(Comparer<(long Rank, byte[] Key)>.Create(
+        private readonly SortedDictionary<byte[], long> _ranksByKey = new(KeyOrder);
+        private readonly SortedSet<(long Rank, byte[] Key)> _keysByRank = new(Comparer<(long Rank, byte[] Key)>.Create(
             static (left, right) => left.Rank != right.Rank ? left.Rank.CompareTo(right.Rank) : KeyOrder.Compare(left.Key, right.Key)));
 
         public KeyRange Keys => keys;
 
         public long Revision { get; set; }
 
-        public long Bytes { get; private set; }
+        public long SizeBytes { get; private set; }
 
-        public int Count => _ranks.Count;
+        public int Count => _ranksByKey.Count;
 
         public bool Matches(RangeQuery query) => (query.Order == RangeOrder.Descending) == (sortDirection < 0)
             && query.Key.Span.SequenceEqual(keys.Start.Span) && query.RangeEnd.Span.SequenceEqual(MvccQueries.EncodeEnd(keys).Span);
 
         public void Apply(ChangeKind kind, byte[] key, long revision)
         {
-            if (kind == ChangeKind.Put && _ranks.TryAdd(key, sortDirection * revision))
+            if (kind == ChangeKind.Put && _ranksByKey.TryAdd(key, sortDirection * revision))
             {
-                _sorted.Add((sortDirection * revision, key));
-                Bytes += BytesPerKey + key.Length;
+                _keysByRank.Add((sortDirection * revision, key));
+                SizeBytes += BytesPerKey + key.Length;
             }
-            else if (kind == ChangeKind.Delete && _ranks.Remove(key, out long rank))
+            else if (kind == ChangeKind.Delete && _ranksByKey.Remove(key, out long rank))
             {
-                _sorted.Remove((rank, key));
-                Bytes -= BytesPerKey + key.Length;
+                _keysByRank.Remove((rank, key));
+                SizeBytes -= BytesPerKey + key.Length;
             }
         }
 
         // A revisionMax of 0 means no upper bound.
         public IEnumerable<byte[]> KeysCreatedBetween(long revisionMin, long revisionMax)
         {
-            long max = revisionMax == 0 ? Revision : Math.Min(revisionMax, Revision);
-            (long first, long last) = sortDirection > 0 ? (revisionMin, max) : (-max, -revisionMin);
-            return first > last ? [] : _sorted.GetViewBetween((first, []), (last + 1, [])).Select(static entry => entry.Key);
+            long effectiveRevisionMax = revisionMax == 0 ? Revision : Math.Min(revisionMax, Revision);
+            (long firstRank, long lastRank) = sortDirection > 0 ? (revisionMin, effectiveRevisionMax) : (-effectiveRevisionMax, -revisionMin);
+            return firstRank > lastRank ? [] : _keysByRank.GetViewBetween((firstRank, []), (lastRank + 1, [])).Select(static entry => entry.Key);
         }
     }
 }

@@ -13,7 +13,7 @@ internal static class DroppedValueDetector
     /// <summary>The key prefix of replicated objects.</summary>
     public const string ObjectKeyPrefix = "raftkv/objects/";
 
-    private static readonly byte[] ObjectKeyPrefixBytes = KeyRange.Bytes(ObjectKeyPrefix);
+    private static readonly byte[] ObjectKeyPrefixBytes = KeyRange.ToUtf8(ObjectKeyPrefix);
 
     /// <summary>
     /// Whether an empty old version of a key may have had a value. A replicated object's counter key is always empty, so it is excluded.
@@ -37,8 +37,8 @@ internal static class DroppedValueDetector
     public static CompactedException? FindError(MvccReadTransaction snapshot, Operation operation, OperationResult result) =>
         (operation, result) switch
     {
-        (RangeOperation { ReadsHistory: true } range, RangeResult found) =>
-            FindError(snapshot, range.Revision, found.Items.Where(static pair => pair.Value.IsEmpty)),
+        (RangeOperation { ReadsHistory: true } range, RangeResult rangeResult) =>
+            FindError(snapshot, range.Revision, rangeResult.Items.Where(static pair => pair.Value.IsEmpty)),
         (TransactionOperation nested, TransactionResult nestedResult) => TransactionBranchPath.SelectBranch(
             nested.Transaction, nestedResult.Succeeded)
             .Zip(nestedResult.Results, (inner, response) => FindError(snapshot, inner, response)).FirstOrDefault(static error => error is not null),
@@ -52,7 +52,8 @@ internal static class DroppedValueDetector
         {
             if (!MayBeDropped(rules ??= TransientValueRuleRecords.Read(snapshot), pair.Key))
                 continue;
-            if (snapshot.Range(new RangeQuery { Key = pair.Key, KeysOnly = true }).Items is not [var last] || last.ModRevision != pair.ModRevision)
+            if (snapshot.Range(new RangeQuery { Key = pair.Key, KeysOnly = true }).Items is not [var latestPair]
+                || latestPair.ModRevision != pair.ModRevision)
                 return CompactedException.ForDroppedValue(revision, snapshot.Revision, pair.KeyText);
         }
         return null;

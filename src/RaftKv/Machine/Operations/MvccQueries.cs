@@ -14,7 +14,7 @@ internal static class MvccQueries
     private static readonly byte[] EmptyRangeBound = [1];
 
     /// <summary>A query for pairs that skips counting the rest of the range.</summary>
-    public static RangeQuery Page(KeyRange keys, long revision, int limit, bool keysOnly, long bytesMax = 0) => new()
+    public static RangeQuery CreatePageQuery(KeyRange keys, long revision, int limit, bool keysOnly, long bytesMax = 0) => new()
     {
         BytesMax = bytesMax,
         Key = EncodeStart(keys),
@@ -25,7 +25,7 @@ internal static class MvccQueries
         SkipsCount = true,
     };
 
-    public static RangeQuery Range(KeyRange keys, RangeOptions options, long bytesMax = 0) => new()
+    public static RangeQuery CreateRangeQuery(KeyRange keys, RangeOptions options, long bytesMax = 0) => new()
     {
         BytesMax = bytesMax,
         Key = EncodeStart(keys),
@@ -43,11 +43,11 @@ internal static class MvccQueries
     };
 
     /// <summary>A query for the next page of a range, in key order.</summary>
-    public static RangeQuery NextPage(
-        KeyRange remaining, RangeOptions options, long limit, bool keysOnly, long bytesMax, Memory<byte> buffer) => new()
+    public static RangeQuery CreateNextPageQuery(
+        KeyRange remainingRange, RangeOptions options, long limit, bool keysOnly, long bytesMax, Memory<byte> buffer) => new()
     {
-        Key = EncodeStart(remaining),
-        RangeEnd = EncodeEnd(remaining),
+        Key = EncodeStart(remainingRange),
+        RangeEnd = EncodeEnd(remainingRange),
         Revision = options.Revision,
         Limit = limit,
         BytesMax = bytesMax,
@@ -66,12 +66,12 @@ internal static class MvccQueries
     /// <summary>Enumerates the pairs of a range without their values, in key order. Only one page is in memory at a time.</summary>
     public static IEnumerable<Storage.Mvcc.KeyValue> EnumerateKeys(IStoreView view, KeyRange keys, long revision)
     {
-        for (KeyRange? remaining = keys; remaining is not null;)
+        for (KeyRange? remainingRange = keys; remainingRange is not null;)
         {
-            Storage.Mvcc.RangeResult page = view.Range(Page(remaining, revision, KeysPerPage, keysOnly: true));
+            Storage.Mvcc.RangeResult page = view.Range(CreatePageQuery(remainingRange, revision, KeysPerPage, keysOnly: true));
             foreach (Storage.Mvcc.KeyValue pair in page.Items)
                 yield return pair;
-            remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
+            remainingRange = page.More ? remainingRange.After(page.Items[^1].Key) : null;
         }
     }
 
@@ -95,35 +95,35 @@ internal static class MvccQueries
         return HasAmbiguousEnd(keys) ? EmptyRangeBound : end;
     }
 
-    public static RangeResult ToResult(Storage.Mvcc.RangeResult found, long revision) =>
-        new() { Revision = revision, Items = ToPairs(found.Items), Count = found.Count, More = found.More };
+    public static RangeResult ToResult(Storage.Mvcc.RangeResult storageResult, long revision) =>
+        new() { Revision = revision, Items = ToPairs(storageResult.Items), Count = storageResult.Count, More = storageResult.More };
 
-    public static KeyValue[] ToPairs(IReadOnlyList<Storage.Mvcc.KeyValue> found)
+    public static KeyValue[] ToPairs(IReadOnlyList<Storage.Mvcc.KeyValue> storedPairs)
     {
-        KeyValue[] pairs = new KeyValue[found.Count];
+        KeyValue[] pairs = new KeyValue[storedPairs.Count];
         for (int i = 0; i < pairs.Length; i++)
-            pairs[i] = ToPair(found[i]);
+            pairs[i] = ToPair(storedPairs[i]);
         return pairs;
     }
 
-    public static KeyValue ToPair(Storage.Mvcc.KeyValue found) => new()
+    public static KeyValue ToPair(Storage.Mvcc.KeyValue storedPair) => new()
     {
-        Key = found.Key,
-        Value = found.Value,
-        CreateRevision = found.CreateRevision,
-        ModRevision = found.ModRevision,
-        Version = found.Version,
-        Lease = found.Lease,
+        Key = storedPair.Key,
+        Value = storedPair.Value,
+        CreateRevision = storedPair.CreateRevision,
+        ModRevision = storedPair.ModRevision,
+        Version = storedPair.Version,
+        Lease = storedPair.Lease,
     };
 
-    public static KeyValue ToPair(in KeyValueEntry found) => new()
+    public static KeyValue ToPair(in KeyValueEntry storedPair) => new()
     {
-        Key = found.Key,
-        Value = found.Value,
-        CreateRevision = found.CreateRevision,
-        ModRevision = found.ModRevision,
-        Version = found.Version,
-        Lease = found.Lease,
+        Key = storedPair.Key,
+        Value = storedPair.Value,
+        CreateRevision = storedPair.CreateRevision,
+        ModRevision = storedPair.ModRevision,
+        Version = storedPair.Version,
+        Lease = storedPair.Lease,
     };
 
     // The store would read such an end as unbounded or as a single key. It sorts at or before every start, so the range is empty.

@@ -43,40 +43,42 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         TransactionBranchPath path = TransactionBranchPath.Of(operation, view);
         if (Validate(operation, path) is { } refusal)
             return refusal;
-        bool enforcesLimit = format >= MachineFormat.Second;
+        bool enforcesResponseLimit = format >= MachineFormat.Second;
         // A single pair cannot exceed ResponseSizeCalculator.BytesMax, which is twice the largest request. Measure it only if a response is built.
-        bool needsResponseSize = ResponseSizeCalculator.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1) && (enforcesLimit || isAwaited);
-        long size = needsResponseSize ? ResponseSizeCalculator.Compute(operation, path.Rewind(), view) : 0;
-        bool isTooLarge = size > ResponseSizeCalculator.BytesMax;
-        bool isLarge = size > SessionSlot.ResponseBytesMax;
-        if (isTooLarge && enforcesLimit)
+        bool needsResponseSize = ResponseSizeCalculator.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1)
+            && (enforcesResponseLimit || isAwaited);
+        long responseBytes = needsResponseSize ? ResponseSizeCalculator.Compute(operation, path.Rewind(), view) : 0;
+        bool isResponseTooLarge = responseBytes > ResponseSizeCalculator.BytesMax;
+        bool isTooLargeForSession = responseBytes > SessionSlot.ResponseBytesMax;
+        if (isResponseTooLarge && enforcesResponseLimit)
             return Refuse(StoreCommandStatus.AnswerTooLarge, 0);
-        if (isAwaited && isLarge && !isTooLarge)
+        if (isAwaited && isTooLargeForSession && !isResponseTooLarge)
         {
-            isTooLarge = ResponseBytesLeft <= 0;
-            ResponseBytesLeft -= size;
+            isResponseTooLarge = ResponseBytesLeft <= 0;
+            ResponseBytesLeft -= responseBytes;
         }
-        if ((isAwaited || (hasSession && !isLarge)) && !isTooLarge)
-            return Success(Execute(operation, path.Rewind()), isLarge: isLarge);
+        if ((isAwaited || (hasSession && !isTooLargeForSession)) && !isResponseTooLarge)
+            return Success(Execute(operation, path.Rewind()), isTooLargeForSession: isTooLargeForSession);
         long revisionBefore = view.Revision;
         ExecuteWritesOnly(operation, path.Rewind());
-        if (!isTooLarge)
-            return Success(null, isLarge: isLarge);
+        if (!isResponseTooLarge)
+            return Success(null, isTooLargeForSession: isTooLargeForSession);
         WriteEffect effect = EffectSince(revisionBefore);
 
         // Reject the operation outright: it changed nothing, and its response would be too large on every retry.
-        if (effect == WriteEffect.Unchanged && size > ResponseSizeCalculator.BytesMax)
+        if (effect == WriteEffect.Unchanged && responseBytes > ResponseSizeCalculator.BytesMax)
             return Refuse(StoreCommandStatus.AnswerTooLarge, 0);
-        return Success(null, StoreCommandStatus.AppliedUnanswered, (long)effect, isLarge);
+        return Success(null, StoreCommandStatus.AppliedWithoutResponse, (long)effect, isTooLargeForSession);
     }
 
     /// <summary>What has happened to the keys since the store was at a revision.</summary>
     public WriteEffect EffectSince(long revision) => view.Revision == revision ? WriteEffect.Unchanged : WriteEffect.Changed;
 
     public StoreResult Success(
-        OperationResult? operation, StoreCommandStatus status = StoreCommandStatus.Applied, long number = 0, bool isLarge = false) => new()
+        OperationResult? operation, StoreCommandStatus status = StoreCommandStatus.Applied, long number = 0,
+        bool isTooLargeForSession = false) => new()
     {
-        IsTooLargeForSession = isLarge,
+        IsTooLargeForSession = isTooLargeForSession,
         NumericResult = number,
         Status = status,
         Revision = view.Revision,
@@ -122,9 +124,9 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
             case PutOperation put when (put.KeepsValue || put.KeepsLease) && !MvccQueries.Exists(view, put.Key):
                 return Refuse(StoreCommandStatus.KeyNotFound, 0);
             case TransactionOperation nested:
-                foreach (Operation inner in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
                 {
-                    if (Validate(inner, path) is { } refusal)
+                    if (Validate(innerOperation, path) is { } refusal)
                         return refusal;
                 }
                 return null;
@@ -136,9 +138,9 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     private OperationResult Execute(Operation operation, TransactionBranchPath path) => operation switch
     {
         PutOperation put => Put(put),
-        DeleteOperation delete => Delete(delete),
-        RangeOperation range => Range(range),
-        TransactionOperation nested => Transact(nested.Transaction, path),
+        DeleteOperation delete => ExecuteDelete(delete),
+        RangeOperation range => ExecuteRange(range),
+        TransactionOperation nested => ExecuteTransaction(nested.Transaction, path),
         _ => throw new UnreachableException(),
     };
 
@@ -155,58 +157,58 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
                 writer.Delete(delete.Keys);
                 break;
             case TransactionOperation nested:
-                foreach (Operation inner in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
-                    ExecuteWritesOnly(inner, path);
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                    ExecuteWritesOnly(innerOperation, path);
                 break;
         }
     }
 
-    private RangeResult Range(RangeOperation range)
+    private RangeResult ExecuteRange(RangeOperation range)
     {
         if (_readBytesLeft < 0)
             return new RangeResult { Revision = view.Revision, Items = [], Count = 0, More = true };
-        Storage.Mvcc.RangeResult found = view.Range(MvccQueries.Range(range.Keys, range.Options, Math.Max(1, _readBytesLeft)));
-        long bytes = found.Items.Sum(pair => (long)ResponseSizeCalculator.PairOverheadBytes + pair.Key.Length + pair.Value.Length);
-        _readBytesLeft = found.IsCut ? -1 : _readBytesLeft - bytes;
-        return MvccQueries.ToResult(found, view.Revision);
+        Storage.Mvcc.RangeResult storageResult = view.Range(MvccQueries.CreateRangeQuery(range.Keys, range.Options, Math.Max(1, _readBytesLeft)));
+        long bytes = storageResult.Items.Sum(pair => (long)ResponseSizeCalculator.PairOverheadBytes + pair.Key.Length + pair.Value.Length);
+        _readBytesLeft = storageResult.IsCut ? -1 : _readBytesLeft - bytes;
+        return MvccQueries.ToResult(storageResult, view.Revision);
     }
 
     private PutResult Put(PutOperation put)
     {
-        KeyValue? previous = put.ReturnPrevious ? ReadLatest(KeyRange.Single(put.Key)).FirstOrDefault() : null;
+        KeyValue? previousPair = put.ReturnPrevious ? ReadLatest(KeyRange.Single(put.Key)).FirstOrDefault() : null;
         ApplyPut(put);
         long revision = view.Revision;
-        if (previous is not null)
-            return new PutResult { Revision = revision, Previous = previous };
+        if (previousPair is not null)
+            return new PutResult { Revision = revision, Previous = previousPair };
         return _cachedPutResult?.Revision == revision ? _cachedPutResult : _cachedPutResult = new PutResult { Revision = revision };
     }
 
     private void ApplyPut(PutOperation put)
     {
         Invariant.Check(writer is not null);
-        KeyValue? existing = put.KeepsValue || put.KeepsLease ? ReadLatest(KeyRange.Single(put.Key))[0] : null;
-        long lease = put.KeepsLease ? existing!.Lease : put.Lease;
-        writer.Put(put.Key, put.KeepsValue ? existing!.Value : put.Value, lease);
+        KeyValue? existingPair = put.KeepsValue || put.KeepsLease ? ReadLatest(KeyRange.Single(put.Key))[0] : null;
+        long lease = put.KeepsLease ? existingPair!.Lease : put.Lease;
+        writer.Put(put.Key, put.KeepsValue ? existingPair!.Value : put.Value, lease);
     }
 
-    private DeleteResult Delete(DeleteOperation delete)
+    private DeleteResult ExecuteDelete(DeleteOperation delete)
     {
         Invariant.Check(writer is not null);
-        KeyValue[] previous = delete.ReturnPrevious ? ReadLatest(delete.Keys) : [];
-        long deleted = writer.Delete(delete.Keys);
-        return new DeleteResult { Revision = view.Revision, Deleted = deleted, Previous = previous };
+        KeyValue[] previousPairs = delete.ReturnPrevious ? ReadLatest(delete.Keys) : [];
+        long deletedCount = writer.Delete(delete.Keys);
+        return new DeleteResult { Revision = view.Revision, Deleted = deletedCount, Previous = previousPairs };
     }
 
-    private TransactionResult Transact(Transaction transaction, TransactionBranchPath path)
+    private TransactionResult ExecuteTransaction(Transaction transaction, TransactionBranchPath path)
     {
         bool succeeded = path.NextOutcome();
         IReadOnlyList<Operation> branch = TransactionBranchPath.SelectBranch(transaction, succeeded);
         List<OperationResult> results = new(branch.Count);
-        foreach (Operation inner in branch)
-            results.Add(Execute(inner, path));
+        foreach (Operation innerOperation in branch)
+            results.Add(Execute(innerOperation, path));
         return new TransactionResult { Revision = view.Revision, Succeeded = succeeded, Results = results };
     }
 
     private KeyValue[] ReadLatest(KeyRange keys) =>
-        MvccQueries.ToPairs(view.Range(MvccQueries.Page(keys, revision: 0, limit: 0, keysOnly: false)).Items);
+        MvccQueries.ToPairs(view.Range(MvccQueries.CreatePageQuery(keys, revision: 0, limit: 0, keysOnly: false)).Items);
 }

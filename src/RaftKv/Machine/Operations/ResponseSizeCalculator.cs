@@ -17,8 +17,8 @@ internal sealed class ResponseSizeCalculator
 
     private readonly IStoreView _view;
     private readonly SortedDictionary<ReadOnlyMemory<byte>, long> _putValueLengths = new(KeyBytesComparer.Instance);
-    private readonly List<KeyRange> _deleted = [];
-    private long _bytes;
+    private readonly List<KeyRange> _deletedRanges = [];
+    private long _totalBytes;
 
     private ResponseSizeCalculator(IStoreView view) => _view = view;
 
@@ -27,7 +27,7 @@ internal sealed class ResponseSizeCalculator
     {
         ResponseSizeCalculator calculator = new(view);
         calculator.Add(operation, path);
-        return calculator._bytes;
+        return calculator._totalBytes;
     }
 
     /// <summary>The maximum number of pairs in the response, in any state of the store.</summary>
@@ -57,7 +57,7 @@ internal sealed class ResponseSizeCalculator
                     AddCurrentPairs(delete.Keys, limit: 0, keysOnly: false);
                 foreach (ReadOnlyMemory<byte> key in _putValueLengths.Keys.Where(key => delete.Keys.Contains(key.Span)).ToArray())
                     _putValueLengths.Remove(key);
-                _deleted.Add(delete.Keys);
+                _deletedRanges.Add(delete.Keys);
                 break;
             case RangeOperation { Options.CountOnly: true }:
                 break;
@@ -71,18 +71,18 @@ internal sealed class ResponseSizeCalculator
                 AddHistoricalPairs(range);
                 break;
             case TransactionOperation nested:
-                foreach (Operation inner in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
-                    Add(inner, path);
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                    Add(innerOperation, path);
                 break;
         }
     }
 
     private void AddHistoricalPairs(RangeOperation range)
     {
-        int remaining = range.Limit > 0 ? range.Limit : int.MaxValue;
+        int remainingPairCount = range.Limit > 0 ? range.Limit : int.MaxValue;
         foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(_view, range.Keys, range.Revision))
         {
-            if (!TryAdd(pair.Key, pair.ValueLength, range.KeysOnly, ref remaining))
+            if (!TryAdd(pair.Key, pair.ValueLength, range.KeysOnly, ref remainingPairCount))
                 return;
         }
     }
@@ -94,18 +94,18 @@ internal sealed class ResponseSizeCalculator
             .Select(pair => PairOverheadBytes + pair.Key.Length + (range.KeysOnly ? 0 : pair.ValueLength));
         IEnumerable<long> put = _putValueLengths.Where(put => range.Revision == 0 && range.Keys.Contains(put.Key.Span))
             .Select(put => PairOverheadBytes + put.Key.Length + (range.KeysOnly ? 0 : put.Value));
-        PriorityQueue<long, long> largest = new();
-        foreach (long size in storedPairSizes.Concat(put).TakeWhile(_ => _bytes <= BytesMax))
+        PriorityQueue<long, long> largestPairSizes = new();
+        foreach (long size in storedPairSizes.Concat(put).TakeWhile(_ => _totalBytes <= BytesMax))
         {
-            largest.Enqueue(size, size);
-            _bytes += size - (range.Limit > 0 && largest.Count > range.Limit ? largest.Dequeue() : 0);
+            largestPairSizes.Enqueue(size, size);
+            _totalBytes += size - (range.Limit > 0 && largestPairSizes.Count > range.Limit ? largestPairSizes.Dequeue() : 0);
         }
     }
 
     // Merges the stored pairs with the command's earlier puts and deletions, in key order.
     private void AddCurrentPairs(KeyRange keys, int limit, bool keysOnly)
     {
-        int remaining = limit > 0 ? limit : int.MaxValue;
+        int remainingPairCount = limit > 0 ? limit : int.MaxValue;
         using IEnumerator<KeyValuePair<ReadOnlyMemory<byte>, long>> puts =
             _putValueLengths.Where(put => keys.Contains(put.Key.Span)).GetEnumerator();
         bool hasPut = puts.MoveNext();
@@ -113,26 +113,26 @@ internal sealed class ResponseSizeCalculator
         {
             for (; hasPut && KeyBytesComparer.Instance.Compare(puts.Current.Key, pair.Key) < 0; hasPut = puts.MoveNext())
             {
-                if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remaining))
+                if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remainingPairCount))
                     return;
             }
-            bool isOverwrittenOrDeleted = _putValueLengths.ContainsKey(pair.Key) || _deleted.Exists(range => range.Contains(pair.Key.Span));
-            if (!isOverwrittenOrDeleted && !TryAdd(pair.Key, pair.ValueLength, keysOnly, ref remaining))
+            bool isOverwrittenOrDeleted = _putValueLengths.ContainsKey(pair.Key) || _deletedRanges.Exists(range => range.Contains(pair.Key.Span));
+            if (!isOverwrittenOrDeleted && !TryAdd(pair.Key, pair.ValueLength, keysOnly, ref remainingPairCount))
                 return;
         }
         for (; hasPut; hasPut = puts.MoveNext())
         {
-            if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remaining))
+            if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remainingPairCount))
                 return;
         }
     }
 
-    private bool TryAdd(ReadOnlyMemory<byte> key, long valueLength, bool keysOnly, ref int remaining)
+    private bool TryAdd(ReadOnlyMemory<byte> key, long valueLength, bool keysOnly, ref int remainingPairCount)
     {
-        if (_bytes > BytesMax || remaining == 0)
+        if (_totalBytes > BytesMax || remainingPairCount == 0)
             return false;
-        _bytes += PairOverheadBytes + key.Length + (keysOnly ? 0 : valueLength);
-        remaining--;
+        _totalBytes += PairOverheadBytes + key.Length + (keysOnly ? 0 : valueLength);
+        remainingPairCount--;
         return true;
     }
 }

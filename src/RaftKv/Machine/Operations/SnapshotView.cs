@@ -14,10 +14,10 @@ internal sealed class SnapshotView(MvccReadTransaction snapshot, CreateRevisionI
     /// <exception cref="CompactedException">The query asks for a value that was dropped.</exception>
     public Storage.Mvcc.RangeResult Range(RangeQuery query)
     {
-        Storage.Mvcc.RangeResult found = index?.TryRange(snapshot, query) ?? snapshot.Range(query);
+        Storage.Mvcc.RangeResult result = index?.TryReadRange(snapshot, query) ?? snapshot.Range(query);
         if (!query.KeysOnly)
-            DroppedValueDetector.ThrowIfDropped(snapshot, query.Revision, found.Items);
-        return found;
+            DroppedValueDetector.ThrowIfDropped(snapshot, query.Revision, result.Items);
+        return result;
     }
 
     public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => snapshot.GetMetadata(key);

@@ -51,8 +51,8 @@ internal sealed class TransactionBranchPath
         for (int i = 0; i < nested.Transaction.Compares.Count && succeeded; i++)
             succeeded = IsSatisfied(nested.Transaction.Compares[i], view);
         _outcomes.Add(succeeded);
-        foreach (Operation inner in SelectBranch(nested.Transaction, succeeded))
-            Evaluate(inner, view);
+        foreach (Operation innerOperation in SelectBranch(nested.Transaction, succeeded))
+            Evaluate(innerOperation, view);
     }
 
     // Reads one value at a time, because a range may not fit in memory.
@@ -60,29 +60,29 @@ internal sealed class TransactionBranchPath
     {
         if (compare.Keys.IsSingle)
             return IsSatisfied(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
-        bool isEmpty = true;
+        bool isRangeEmpty = true;
         foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(view, compare.Keys, revision: 0))
         {
-            isEmpty = false;
+            isRangeEmpty = false;
             if (!IsSatisfied(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))
                 return false;
         }
-        return !isEmpty || IsSatisfiedIfMissing(compare);
+        return !isRangeEmpty || IsSatisfiedIfMissing(compare);
     }
 
-    private static bool IsSatisfied(Compare compare, IStoreView view, ReadOnlyMemory<byte> key, in KeyMetadata found) => compare.Target switch
+    private static bool IsSatisfied(Compare compare, IStoreView view, ReadOnlyMemory<byte> key, in KeyMetadata metadata) => compare.Target switch
     {
-        _ when found.Version == 0 => IsSatisfiedIfMissing(compare),
-        CompareTarget.Version => compare.IsSatisfiedBy(found.Version),
-        CompareTarget.CreateRevision => compare.IsSatisfiedBy(found.CreateRevision),
-        CompareTarget.ModRevision => compare.IsSatisfiedBy(found.ModRevision),
-        CompareTarget.Lease => compare.IsSatisfiedBy(found.Lease),
+        _ when metadata.Version == 0 => IsSatisfiedIfMissing(compare),
+        CompareTarget.Version => compare.IsSatisfiedBy(metadata.Version),
+        CompareTarget.CreateRevision => compare.IsSatisfiedBy(metadata.CreateRevision),
+        CompareTarget.ModRevision => compare.IsSatisfiedBy(metadata.ModRevision),
+        CompareTarget.Lease => compare.IsSatisfiedBy(metadata.LeaseId),
         _ => compare.IsSatisfiedBy(MvccQueries.ReadValue(view, key).Span),
     };
 
     private static bool IsSatisfiedIfMissing(Compare compare)
     {
-        bool isValue = compare.Target == CompareTarget.Value;
-        return !isValue && compare.IsSatisfiedBy(0);
+        bool comparesValue = compare.Target == CompareTarget.Value;
+        return !comparesValue && compare.IsSatisfiedBy(0);
     }
 }

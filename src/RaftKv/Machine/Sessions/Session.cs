@@ -26,35 +26,35 @@ internal sealed class Session(long id)
     public long ResponseBytes { get; private set; }
 
     /// <summary>The session's memory, in bytes. It is the same on every member.</summary>
-    public long Bytes => ResponseBytes + (_slots.Count * SlotBytes);
+    public long SizeBytes => ResponseBytes + (_slots.Count * SlotBytes);
 
     public int GroupCount => (_slots.Count + SlotsPerGroup - 1) / SlotsPerGroup;
 
-    public SessionSlot this[int slot] => slot < _slots.Count ? _slots[slot] : default;
+    public SessionSlot this[int slotIndex] => slotIndex < _slots.Count ? _slots[slotIndex] : default;
 
     /// <summary>Records the last write of a slot. Returns true for the first change since <see cref="Save"/>.</summary>
-    public bool Set(int slot, in SessionSlot lastWrite, long logIndex)
+    public bool SetSlot(int slotIndex, in SessionSlot lastWrite, long logIndex)
     {
-        while (_slots.Count <= slot)
+        while (_slots.Count <= slotIndex)
             _slots.Add(default);
-        ResponseBytes += lastWrite.ResponseBytes - _slots[slot].ResponseBytes;
-        _slots[slot] = lastWrite;
+        ResponseBytes += lastWrite.ResponseBytes - _slots[slotIndex].ResponseBytes;
+        _slots[slotIndex] = lastWrite;
         LastUsedIndex = logIndex;
-        MarkUsed(slot / SlotsPerGroup, logIndex);
-        return MarkChanged(slot / SlotsPerGroup) && _changedGroups.Count == 1;
+        MarkUsed(slotIndex / SlotsPerGroup, logIndex);
+        return MarkChanged(slotIndex / SlotsPerGroup) && _changedGroups.Count == 1;
     }
 
     /// <summary>Drops the responses that contain keys or values. Returns true for the first change since <see cref="Save"/>.</summary>
     public bool DropKeyValueResponses()
     {
         bool wasUnchanged = _changedGroups.Count == 0;
-        for (int slot = 0; slot < _slots.Count; slot++)
+        for (int slotIndex = 0; slotIndex < _slots.Count; slotIndex++)
         {
-            if (_slots[slot].WithoutKeyValueResponse() is not { } dropped)
+            if (_slots[slotIndex].WithoutKeyValueResponse() is not { } slotWithoutResponse)
                 continue;
-            ResponseBytes -= _slots[slot].ResponseBytes;
-            _slots[slot] = dropped;
-            MarkChanged(slot / SlotsPerGroup);
+            ResponseBytes -= _slots[slotIndex].ResponseBytes;
+            _slots[slotIndex] = slotWithoutResponse;
+            MarkChanged(slotIndex / SlotsPerGroup);
         }
         return wasUnchanged && _changedGroups.Count > 0;
     }
@@ -64,27 +64,27 @@ internal sealed class Session(long id)
     /// <param name="writer">The writer, whose buffer is reused for each group.</param>
     public void Save(MvccWriteTransaction transaction, FieldWriter writer)
     {
-        foreach (int group in _changedGroups)
+        foreach (int groupIndex in _changedGroups)
         {
             writer.Reset();
-            Write(writer, group);
+            WriteGroup(writer, groupIndex);
             writer.BeginWritePass();
-            Write(writer, group);
-            transaction.PutBlob(BlobNames.Session(id, group), writer.Detach().Span);
+            WriteGroup(writer, groupIndex);
+            transaction.PutBlob(BlobNames.Session(id, groupIndex), writer.Detach().Span);
         }
         _changedGroups.Clear();
     }
 
     /// <summary>Loads a stored group.</summary>
-    public void Load(int group, ReadOnlyMemory<byte> blob)
+    public void LoadGroup(int groupIndex, ReadOnlyMemory<byte> blob)
     {
         FieldReader reader = new(blob);
         long logIndex = reader.ReadVarint(long.MaxValue);
         LastUsedIndex = Math.Max(LastUsedIndex, logIndex);
-        MarkUsed(group, logIndex);
-        while (_slots.Count < group * SlotsPerGroup)
+        MarkUsed(groupIndex, logIndex);
+        while (_slots.Count < groupIndex * SlotsPerGroup)
             _slots.Add(default);
-        while (reader.Remaining > 0)
+        while (reader.RemainingBytes > 0)
         {
             _slots.Add(SessionSlot.Read(ref reader));
             ResponseBytes += _slots[^1].ResponseBytes;
@@ -93,25 +93,25 @@ internal sealed class Session(long id)
     }
 
     // Returns false if the group was already marked.
-    private bool MarkChanged(int group)
+    private bool MarkChanged(int groupIndex)
     {
-        int index = _changedGroups.BinarySearch(group);
+        int index = _changedGroups.BinarySearch(groupIndex);
         if (index < 0)
-            _changedGroups.Insert(~index, group);
+            _changedGroups.Insert(~index, groupIndex);
         return index < 0;
     }
 
-    private void MarkUsed(int group, long logIndex)
+    private void MarkUsed(int groupIndex, long logIndex)
     {
-        while (_lastUsedIndexByGroup.Count <= group)
+        while (_lastUsedIndexByGroup.Count <= groupIndex)
             _lastUsedIndexByGroup.Add(0);
-        _lastUsedIndexByGroup[group] = logIndex;
+        _lastUsedIndexByGroup[groupIndex] = logIndex;
     }
 
-    private void Write(FieldWriter writer, int group)
+    private void WriteGroup(FieldWriter writer, int groupIndex)
     {
-        writer.WriteVarint(_lastUsedIndexByGroup[group]);
-        for (int slot = group * SlotsPerGroup; slot < Math.Min(_slots.Count, (group + 1) * SlotsPerGroup); slot++)
-            _slots[slot].Write(writer);
+        writer.WriteVarint(_lastUsedIndexByGroup[groupIndex]);
+        for (int slotIndex = groupIndex * SlotsPerGroup; slotIndex < Math.Min(_slots.Count, (groupIndex + 1) * SlotsPerGroup); slotIndex++)
+            _slots[slotIndex].Write(writer);
     }
 }

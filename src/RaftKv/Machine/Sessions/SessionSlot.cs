@@ -43,7 +43,7 @@ internal struct SessionSlot
         if (result.IsPlainPut || result is { Status: StoreCommandStatus.Applied, Operation: PutResult { Previous: null } })
             return slot;
         slot._response = ResultCodec.Write(result);
-        slot._kind = result.Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedUnanswered ? ResponseKind : RefusedKind;
+        slot._kind = result.Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedWithoutResponse ? ResponseKind : RefusedKind;
         return slot._response.Length > ResponseBytesMax ? slot.WithoutResponse() : slot;
     }
 
@@ -74,12 +74,12 @@ internal struct SessionSlot
     {
         if (_kind is ResponseKind or RefusedKind)
         {
-            Invariant.Check(ResultCodec.TryRead(_response, out StoreResult stored) == OperationStatus.Done);
-            return stored;
+            Invariant.Check(ResultCodec.TryRead(_response, out StoreResult storedResult) == OperationStatus.Done);
+            return storedResult;
         }
         return new StoreResult
         {
-            Status = _kind == PutKind ? StoreCommandStatus.Applied : StoreCommandStatus.AppliedUnanswered,
+            Status = _kind == PutKind ? StoreCommandStatus.Applied : StoreCommandStatus.AppliedWithoutResponse,
             Revision = _revision,
             CompactedRevision = compactedRevision,
             IsPlainPut = _kind == PutKind,

@@ -25,30 +25,30 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     private const int BlobsPerPage = 1024;
 
     private readonly Dictionary<long, Session> _sessions = [];
-    private readonly List<Session> _changed = [];
+    private readonly List<Session> _changedSessions = [];
     private readonly FieldWriter _writer = new();
-    private long _bytes;
+    private long _totalBytes;
 
     /// <summary>Loads the sessions from the store.</summary>
     public static SessionTable Load(MvccWriteTransaction transaction, int sessionsMax = SessionsMax)
     {
         SessionTable table = new(sessionsMax);
-        ReadOnlyMemory<byte> after = default;
+        ReadOnlyMemory<byte> afterName = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = transaction.ListBlobs(BlobNames.SessionPrefix.Span, after.Span, BlobsPerPage);
+            IReadOnlyList<NamedBlob> page = transaction.ListBlobs(BlobNames.SessionPrefix.Span, afterName.Span, BlobsPerPage);
             foreach (NamedBlob blob in page)
             {
                 (long id, int group) = BlobNames.ParseSession(blob.Name.Span);
                 if (!table._sessions.TryGetValue(id, out Session? session))
                     table._sessions.Add(id, session = new Session(id));
-                session.Load(group, blob.Value);
+                session.LoadGroup(group, blob.Value);
             }
             if (page.Count < BlobsPerPage)
                 break;
-            after = page[^1].Name;
+            afterName = page[^1].Name;
         }
-        table._bytes = table._sessions.Values.Sum(session => session.Bytes);
+        table._totalBytes = table._sessions.Values.Sum(session => session.SizeBytes);
         return table;
     }
 
@@ -65,15 +65,15 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     }
 
     /// <summary>Records the last write of a session's slot, and its log entry.</summary>
-    public void Set(Session session, int slot, in SessionSlot lastWrite, long logIndex, MvccWriteTransaction transaction)
+    public void SetSlot(Session session, int slotIndex, in SessionSlot lastWrite, long logIndex, MvccWriteTransaction transaction)
     {
-        long bytesBefore = session.Bytes;
-        bool hasRoom = session.ResponseBytes - session[slot].ResponseBytes + lastWrite.ResponseBytes <= ResponseBytesMax;
-        if (session.Set(slot, hasRoom ? lastWrite : lastWrite.WithoutResponse(), logIndex))
-            _changed.Add(session);
-        _bytes += session.Bytes - bytesBefore;
+        long bytesBefore = session.SizeBytes;
+        bool hasRoom = session.ResponseBytes - session[slotIndex].ResponseBytes + lastWrite.ResponseBytes <= ResponseBytesMax;
+        if (session.SetSlot(slotIndex, hasRoom ? lastWrite : lastWrite.WithoutResponse(), logIndex))
+            _changedSessions.Add(session);
+        _totalBytes += session.SizeBytes - bytesBefore;
         // A single session never exceeds the limit, so the current one is not evicted.
-        while (_bytes > BytesMax)
+        while (_totalBytes > BytesMax)
             EvictOldest(transaction);
     }
 
@@ -82,27 +82,27 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     {
         foreach (Session session in _sessions.Values.OrderBy(static session => session.Id))
         {
-            long bytesBefore = session.Bytes;
+            long bytesBefore = session.SizeBytes;
             if (session.DropKeyValueResponses())
-                _changed.Add(session);
-            _bytes += session.Bytes - bytesBefore;
+                _changedSessions.Add(session);
+            _totalBytes += session.SizeBytes - bytesBefore;
         }
     }
 
     /// <summary>Writes the sessions that the batch has changed to the store.</summary>
     public void Save(MvccWriteTransaction transaction)
     {
-        foreach (Session session in _changed)
+        foreach (Session session in _changedSessions)
             session.Save(transaction, _writer);
-        _changed.Clear();
+        _changedSessions.Clear();
     }
 
     private void EvictOldest(MvccWriteTransaction transaction)
     {
         Session session = _sessions.Values.MinBy(session => session.LastUsedIndex)!;
         _sessions.Remove(session.Id);
-        _bytes -= session.Bytes;
-        _changed.Remove(session);
+        _totalBytes -= session.SizeBytes;
+        _changedSessions.Remove(session);
         for (int group = 0; group < session.GroupCount; group++)
             transaction.DeleteBlob(BlobNames.Session(session.Id, group));
     }

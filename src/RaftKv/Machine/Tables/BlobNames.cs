@@ -26,7 +26,7 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> LeasePrefix { get; } = new byte[] { LeaseKind };
 
     /// <summary>The name prefix of the leases in <see cref="TtlLeaseIdRange"/>.</summary>
-    public static ReadOnlyMemory<byte> ExpiryLeasePrefix { get; } = Lease(TtlLeaseIdRange.First).AsMemory(0, 1 + TtlLeaseIdRange.PrefixBytes);
+    public static ReadOnlyMemory<byte> ExpiryLeasePrefix { get; } = Lease(TtlLeaseIdRange.FirstId).AsMemory(0, 1 + TtlLeaseIdRange.PrefixBytes);
 
     /// <summary>The name of the <see cref="ClusterClockRecord"/>.</summary>
     public static ReadOnlyMemory<byte> Clock { get; } = new byte[] { ClockKind };
@@ -72,7 +72,7 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> AlarmPrefix { get; } = new byte[] { AlarmKind };
 
     /// <summary>The name of an alarm: its kind, and the big-endian ID of the member that it was raised for.</summary>
-    public static byte[] Alarm(byte kind, long member) => [AlarmKind, .. NameWithNumber(kind, member)];
+    public static byte[] Alarm(byte kind, long memberId) => [AlarmKind, .. NameWithNumber(kind, memberId)];
 
     /// <summary>Parses the name of an alarm.</summary>
     public static (byte Kind, long Member) ParseAlarm(ReadOnlySpan<byte> name) => (name[1], BinaryPrimitives.ReadInt64BigEndian(name[2..]));
@@ -84,7 +84,7 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> Erasure { get; } = new byte[] { ErasureKind };
 
     /// <summary>The name of a member's <see cref="ErasureReport"/>: its ID, big-endian.</summary>
-    public static byte[] MemberErasureReport(long member) => NameWithNumber(ErasureKind, member);
+    public static byte[] MemberErasureReport(long memberId) => NameWithNumber(ErasureKind, memberId);
 
     private static byte[] NameWithNumber(byte kind, long number)
     {

@@ -17,7 +17,7 @@ internal sealed record ErasureReport(ErasureStep Step, string Text)
             : null;
 
     public static void Write(MvccWriteTransaction batch, EraseCommand report) =>
-        batch.PutBlob(BlobNames.MemberErasureReport(report.Member), [(byte)report.Step, .. report.Text.Span]);
+        batch.PutBlob(BlobNames.MemberErasureReport(report.MemberId), [(byte)report.Step, .. report.Text.Span]);
 
     public static void DeleteAll(MvccWriteTransaction batch)
     {

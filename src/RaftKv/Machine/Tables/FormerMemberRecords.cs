@@ -14,11 +14,11 @@ internal static class FormerMemberRecords
     public static string NameOf(NodeId member) => NamePrefix + member.Value.ToString(CultureInfo.InvariantCulture);
 
     public static RecordChange CreateAddChange(NodeId member, string? address) =>
-        new() { Name = NameOf(member), Value = KeyRange.Bytes(address ?? "") };
+        new() { Name = NameOf(member), Value = KeyRange.ToUtf8(address ?? "") };
 
     public static IEnumerable<FormerMember> Read(MvccReadTransaction view)
     {
-        byte[] prefix = BlobNames.Record(KeyRange.Bytes(NamePrefix));
+        byte[] prefix = BlobNames.Record(KeyRange.ToUtf8(NamePrefix));
         foreach (NamedBlob blob in view.ListBlobs(prefix, default, int.MaxValue))
         {
             string address = Encoding.UTF8.GetString(StoredRecordTable.Decode("", blob.Value).Value.Span);

@@ -4,7 +4,7 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>The stored state of a lease. Times are in milliseconds.</summary>
-/// <param name="TimeToLive">How long the lease lasts without a renewal.</param>
+/// <param name="TimeToLiveMillis">How long the lease lasts without a renewal.</param>
 /// <param name="GrantIndex">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
 /// <param name="RemainingMillis">
 /// The time that a new leader gives a lease without a deadline. It is the full time to live if the leader renews the lease without log entries,
@@ -13,19 +13,20 @@ namespace RaftKv.Machine;
 /// <param name="Deadline">
 /// From format 6 on: a time on the cluster's clock that no acknowledged renewal exceeds. Null if the lease is renewed without log entries.
 /// </param>
-internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, long RemainingMillis, long? Deadline = null)
+internal readonly record struct LeaseRecord(long TimeToLiveMillis, long GrantIndex, long RemainingMillis, long? Deadline = null)
 {
     private const int LeasesPerPage = 4096;
 
     /// <summary>The remaining time at a time on the cluster's clock. It is negative for an overdue lease.</summary>
-    public long RemainingAt(long clusterTime) => Deadline is { } deadline ? Math.Min(TimeToLive, deadline - clusterTime) : RemainingMillis;
+    public long RemainingMillisAt(long clusterTime) =>
+        Deadline is { } deadline ? Math.Min(TimeToLiveMillis, deadline - clusterTime) : RemainingMillis;
 
     public ReadOnlyMemory<byte> Encode()
     {
         LeaseRecord record = this;
         return FieldWriter.Write(writer =>
         {
-            writer.WriteVarint(record.TimeToLive);
+            writer.WriteVarint(record.TimeToLiveMillis);
             writer.WriteVarint(record.GrantIndex);
             writer.WriteVarint(record.RemainingMillis);
             if (record.Deadline is { } deadline)
@@ -37,15 +38,15 @@ internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, lo
     public static List<LeaseChange> ReadAll(MvccReadTransaction snapshot)
     {
         List<LeaseChange> leases = [];
-        ReadOnlyMemory<byte> after = default;
+        ReadOnlyMemory<byte> afterName = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(BlobNames.LeasePrefix.Span, after.Span, LeasesPerPage);
+            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(BlobNames.LeasePrefix.Span, afterName.Span, LeasesPerPage);
             foreach (NamedBlob blob in page)
                 leases.Add(new LeaseChange(BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value)));
             if (page.Count < LeasesPerPage)
                 return leases;
-            after = page[^1].Name;
+            afterName = page[^1].Name;
         }
     }
 
@@ -53,7 +54,7 @@ internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, lo
     {
         FieldReader reader = new(bytes);
         LeaseRecord record = new(reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue));
-        if (reader.Remaining > 0)
+        if (reader.RemainingBytes > 0)
             record = record with { Deadline = reader.ReadVarint(long.MaxValue) };
         Invariant.Check(reader.IsFullyRead);
         return record;

@@ -24,8 +24,8 @@ internal readonly record struct MetadataChange(MetadataChangeKind Kind, long Rev
 
     public byte[] Value { get; init; } = [];
 
-    public long Lease { get; init; }
+    public long LeaseId { get; init; }
 
     /// <summary>A lease's time to live, in milliseconds.</summary>
-    public long TimeToLive { get; init; }
+    public long TimeToLiveMillis { get; init; }
 }

@@ -7,8 +7,8 @@ namespace RaftKv.Machine;
 /// Remembers at which revisions leases and records have recently changed, so that a backup can restore them for every revision. It is kept in
 /// memory by each member that saves backups, and is not replicated. The oldest changes are forgotten when it is full.
 /// </summary>
-/// <param name="ignoredRecord">A record whose changes do not matter.</param>
-internal sealed class MetadataChangeJournal(string ignoredRecord)
+/// <param name="ignoredRecordName">A record whose changes do not matter.</param>
+internal sealed class MetadataChangeJournal(string ignoredRecordName)
 {
     private const long BytesMax = 2 << 20;
     private const int OverheadBytes = 96;
@@ -16,7 +16,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecord)
     private readonly Lock _lock = new();
     private Queue<(long Index, MetadataChange Change)> _changes = new();
     private MvccStore? _store;
-    private long _bytes;
+    private long _totalBytes;
 
     // Every change after this log entry is known, up to the command that is running.
     private long _completeAfterIndex;
@@ -29,16 +29,16 @@ internal sealed class MetadataChangeJournal(string ignoredRecord)
     {
         lock (_lock)
         {
-            long applied = store.Applied.Index;
+            long appliedIndex = store.Applied.Index;
             if (_store != store)
             {
                 _changes.Clear();
-                (_store, _bytes, _completeAfterIndex, _currentLogIndex) = (store, 0, applied, applied);
+                (_store, _totalBytes, _completeAfterIndex, _currentLogIndex) = (store, 0, appliedIndex, appliedIndex);
             }
-            else if (_currentLogIndex > applied)
+            else if (_currentLogIndex > appliedIndex)
             {
-                _changes = new(_changes.Where(entry => entry.Index <= applied));
-                (_bytes, _currentLogIndex) = (_changes.Sum(static entry => BytesOf(entry.Change)), applied);
+                _changes = new(_changes.Where(entry => entry.Index <= appliedIndex));
+                (_totalBytes, _currentLogIndex) = (_changes.Sum(static entry => BytesOf(entry.Change)), appliedIndex);
             }
         }
     }
@@ -54,11 +54,11 @@ internal sealed class MetadataChangeJournal(string ignoredRecord)
 
     public void AddRecordChanges(IReadOnlyList<RecordChange> changes, long revision)
     {
-        foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecord))
+        foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecordName))
         {
             Add(new MetadataChange(change.IsDeletion ? MetadataChangeKind.RecordDeleted : MetadataChangeKind.RecordPut, revision)
             {
-                Name = KeyRange.Bytes(change.Name), Value = change.Value.ToArray(),
+                Name = KeyRange.ToUtf8(change.Name), Value = change.Value.ToArray(),
             });
         }
     }
@@ -66,7 +66,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecord)
     public void AddLeaseChange(in LeaseChange change, long revision) =>
         Add(new MetadataChange(change.Record is null ? MetadataChangeKind.LeaseEnded : MetadataChangeKind.LeaseGranted, revision)
         {
-            Lease = change.Id, TimeToLive = change.Record?.TimeToLive ?? 0,
+            LeaseId = change.Id, TimeToLiveMillis = change.Record?.TimeToLiveMillis ?? 0,
         });
 
     /// <summary>
@@ -97,10 +97,10 @@ internal sealed class MetadataChangeJournal(string ignoredRecord)
         lock (_lock)
         {
             _changes.Enqueue((_currentLogIndex, change));
-            for (_bytes += BytesOf(change); _bytes > BytesMax;)
+            for (_totalBytes += BytesOf(change); _totalBytes > BytesMax;)
             {
-                (long index, MetadataChange oldest) = _changes.Dequeue();
-                (_completeAfterIndex, _bytes) = (Math.Max(_completeAfterIndex, index), _bytes - BytesOf(oldest));
+                (long index, MetadataChange oldestChange) = _changes.Dequeue();
+                (_completeAfterIndex, _totalBytes) = (Math.Max(_completeAfterIndex, index), _totalBytes - BytesOf(oldestChange));
             }
         }
     }

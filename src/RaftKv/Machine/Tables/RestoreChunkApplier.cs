@@ -16,14 +16,14 @@ internal static class RestoreChunkApplier
     /// <see cref="StoreCommandStatus.Applied"/> on success. Otherwise nothing was changed: <see cref="StoreCommandStatus.RecordChanged"/> means that
     /// the piece is out of sequence, and <see cref="StoreCommandStatus.Malformed"/> that it is invalid.
     /// </returns>
-    public static StoreCommandStatus Apply(MvccWriteTransaction batch, StoredLeaseTable leases, LoadBackupCommand load, long index)
+    public static StoreCommandStatus Apply(MvccWriteTransaction batch, StoredLeaseTable leases, LoadBackupCommand command, long logIndex)
     {
         BackupLoadProgress progress = BackupLoadProgress.Decode(batch.GetBlob(BlobNames.RestoreProgress.Span))
-            ?? new BackupLoadProgress { Source = load.Source };
-        if (progress.Offset != load.Offset || progress.Revision != batch.Revision || !progress.Source.Span.SequenceEqual(load.Source.Span))
+            ?? new BackupLoadProgress { Source = command.Source };
+        if (progress.Offset != command.Offset || progress.Revision != batch.Revision || !progress.Source.Span.SequenceEqual(command.Source.Span))
             return StoreCommandStatus.RecordChanged;
         List<BackupEntry> entries = [];
-        if (ParsePiece(progress, load.Piece, entries) is not { } newProgress)
+        if (ParsePiece(progress, command.Piece, entries) is not { } newProgress)
             return StoreCommandStatus.Malformed;
         batch.PutBlob(BlobNames.RestoreProgress.Span, newProgress.Encode().Span);
         foreach (BackupEntry entry in entries)
@@ -31,7 +31,7 @@ internal static class RestoreChunkApplier
             if (entry.Kind == BackupEntryKind.Version)
                 batch.Load(entry.ToVersion());
             else if (entry.Kind == BackupEntryKind.Lease)
-                leases.TryGrant(entry.Lease, entry.TimeToLive, index, entry.RemainingMillis);
+                leases.TryGrant(entry.LeaseId, entry.TimeToLiveMillis, logIndex, entry.RemainingMillis);
             else if (entry.Kind == BackupEntryKind.Record)
                 batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecordTable.Encode(entry.Value.Span, RestoredRecordVersion));
             else if (entry.Kind == BackupEntryKind.End)
@@ -50,20 +50,20 @@ internal static class RestoreChunkApplier
     // Validates the whole piece before any of it is applied. Returns null if the store would reject a part of it.
     private static BackupLoadProgress? ParsePiece(BackupLoadProgress progress, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
     {
-        ReadOnlyMemory<byte> rest = progress.PartialEntry.IsEmpty ? piece : (byte[])[.. progress.PartialEntry.Span, .. piece.Span];
-        (long Revision, int Order) next = (progress.Revision, progress.NextSubRevision);
+        ReadOnlyMemory<byte> unparsedBytes = progress.PartialEntry.IsEmpty ? piece : (byte[])[.. progress.PartialEntry.Span, .. piece.Span];
+        (long Revision, int SubRevision) nextPosition = (progress.Revision, progress.NextSubRevision);
         try
         {
-            while (BackupEntry.TryRead(ref rest, out BackupEntry entry))
+            while (BackupEntry.TryRead(ref unparsedBytes, out BackupEntry entry))
             {
                 entries.Add(entry);
-                if (entry.Kind == BackupEntryKind.End && (entry.Revision <= next.Revision || !rest.IsEmpty))
+                if (entry.Kind == BackupEntryKind.End && (entry.Revision <= nextPosition.Revision || !unparsedBytes.IsEmpty))
                     return null;
                 if (entry.Kind != BackupEntryKind.Version)
                     continue;
-                if ((entry.Revision, entry.SubRevision).CompareTo(next) < 0)
+                if ((entry.Revision, entry.SubRevision).CompareTo(nextPosition) < 0)
                     return null;
-                next = (entry.Revision, entry.SubRevision + 1);
+                nextPosition = (entry.Revision, entry.SubRevision + 1);
             }
         }
         catch (InvalidDataException)
@@ -72,8 +72,9 @@ internal static class RestoreChunkApplier
         }
         return new BackupLoadProgress
         {
-            Source = progress.Source, Offset = progress.Offset + piece.Length, Revision = next.Revision, NextSubRevision = next.Order,
-            PartialEntry = rest,
+            Source = progress.Source, Offset = progress.Offset + piece.Length, Revision = nextPosition.Revision,
+            NextSubRevision = nextPosition.SubRevision,
+            PartialEntry = unparsedBytes,
         };
     }
 }

@@ -7,11 +7,11 @@ namespace RaftKv.Machine;
 
 /// <summary>The alarms as one batch reads and changes them. They are identical on all members.</summary>
 /// <param name="transaction">The batch.</param>
-/// <param name="current">The active alarms at the start of the batch, as <see cref="ReadAll(MvccStore)"/> returns them.</param>
-internal sealed class StoredAlarmTable(MvccWriteTransaction transaction, IReadOnlyList<StoreAlarm> current)
+/// <param name="activeAlarms">The active alarms at the start of the batch, as <see cref="ReadAll(MvccStore)"/> returns them.</param>
+internal sealed class StoredAlarmTable(MvccWriteTransaction transaction, IReadOnlyList<StoreAlarm> activeAlarms)
 {
     /// <summary>The active alarms.</summary>
-    public IReadOnlyList<StoreAlarm> Current { get; private set; } = current;
+    public IReadOnlyList<StoreAlarm> ActiveAlarms { get; private set; } = activeAlarms;
 
     /// <summary>Returns the kind of the alarm that rejects a command, or null if there is none.</summary>
     public static AlarmKind? FindBlockingAlarm(StoreCommand command, IReadOnlyList<StoreAlarm> alarms) => alarms.Count == 0 || !command.GrowsStore
@@ -31,7 +31,7 @@ internal sealed class StoredAlarmTable(MvccWriteTransaction transaction, IReadOn
         [.. view.ListBlobs(BlobNames.AlarmPrefix.Span, default, int.MaxValue).Select(Decode)];
 
     /// <summary>Raises or clears an alarm. Raising an active alarm changes nothing.</summary>
-    public void Change(ChangeAlarmCommand change)
+    public void ApplyChange(ChangeAlarmCommand change)
     {
         StoreAlarm alarm = change.Alarm;
         byte[] name = BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value);
@@ -43,7 +43,7 @@ internal sealed class StoredAlarmTable(MvccWriteTransaction transaction, IReadOn
     }
 
     /// <summary>Reloads the alarms after their blobs may have changed.</summary>
-    public void Reload() => Current = ReadAll(transaction);
+    public void Reload() => ActiveAlarms = ReadAll(transaction);
 
     /// <summary>The alarms, including the batch's changes.</summary>
     public static List<StoreAlarm> ReadAll(MvccWriteTransaction batch) =>

@@ -18,7 +18,7 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     public IReadOnlyList<LeaseChange> Changes => _changes;
 
     /// <summary>The last reading of the clock in this batch, or null.</summary>
-    public ClusterClockRecord? Clock { get; private set; }
+    public ClusterClockRecord? ClockRecord { get; private set; }
 
     /// <summary>The log index and the machine format of the command that is running.</summary>
     public (long Index, int Format) CurrentCommand { get; set; }
@@ -26,11 +26,11 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     public bool Exists(long id) => transaction.GetBlob(BlobNames.Lease(id)) is not null;
 
     /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
-    public bool TryGrant(long id, long timeToLive, long grantIndex, long? remaining = null)
+    public bool TryGrant(long id, long timeToLive, long grantIndex, long? remainingMillis = null)
     {
         if (Exists(id))
             return false;
-        LeaseRecord record = new(timeToLive, grantIndex, remaining ?? timeToLive);
+        LeaseRecord record = new(timeToLive, grantIndex, remainingMillis ?? timeToLive);
         Write(id, record);
         _changes.Add(new LeaseChange(id, record));
         return true;
@@ -50,7 +50,7 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
         }
         transaction.DeleteBlob(name);
         if (CurrentCommand.Format >= MachineFormat.Eighth)
-            EndedLeaseRingBuffer.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLive, CurrentCommand.Index);
+            EndedLeaseRingBuffer.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLiveMillis, CurrentCommand.Index);
         _changes.Add(new LeaseChange(id, null));
         return true;
     }
@@ -59,37 +59,41 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     /// Stores what the leader of the current term has measured. Each expired lease is deleted at a revision of its own. The clock and the other
     /// readings change no revision.
     /// </summary>
-    public void ApplyReadings(RecordLeaseTimesCommand command, long index, MetadataChangeJournal? journal = null)
+    public void ApplyRemainingTimes(RecordLeaseTimesCommand command, long index, MetadataChangeJournal? journal = null)
     {
         if (command.Clock is not null)
-            (Clock = new ClusterClockRecord(index, command.Clock)).Write(transaction);
-        foreach (LeaseRemainingTime reading in command.LeaseTimes)
+            (ClockRecord = new ClusterClockRecord(index, command.Clock)).Write(transaction);
+        foreach (LeaseRemainingTime remainingTime in command.LeaseTimes)
         {
-            if (transaction.GetBlob(BlobNames.Lease(reading.Id)) is not { } found)
+            if (transaction.GetBlob(BlobNames.Lease(remainingTime.LeaseId)) is not { } leaseBlob)
                 continue;
-            LeaseRecord record = LeaseRecord.Decode(found);
-            if (record.GrantIndex != reading.GrantIndex)
+            LeaseRecord record = LeaseRecord.Decode(leaseBlob);
+            if (record.GrantIndex != remainingTime.GrantIndex)
                 continue;
-            if (reading.RemainingMillis == LeaseRemainingTime.UnusedLeaseMarker)
+            if (remainingTime.RemainingMillis == LeaseRemainingTime.UnusedLeaseMarker)
             {
                 // Check for keys again, because a put may have attached one since the leader found the lease unused.
-                if (transaction.KeysOfLease(reading.Id, default, bytesMax: 1).Count == 0)
-                    TryRevoke(reading.Id);
+                if (transaction.KeysOfLease(remainingTime.LeaseId, default, bytesMax: 1).Count == 0)
+                    TryRevoke(remainingTime.LeaseId);
                 throwIfAborted?.Invoke();
                 continue;
             }
-            if (reading.RemainingMillis > 0)
+            if (remainingTime.RemainingMillis > 0)
             {
-                long? now = command.Clock?.Time.MillisForLease(reading.Id);
-                long? deadline = reading.RemainingMillis < LeaseRemainingTime.NoDeadline ? now + reading.RemainingMillis : null;
-                LeaseRecord updated = record with { RemainingMillis = Math.Min(reading.RemainingMillis, record.TimeToLive), Deadline = deadline };
-                Write(reading.Id, updated);
-                if (updated.RemainingMillis > record.RemainingAt(now ?? 0))
-                    journal?.AddLeaseChange(new LeaseChange(reading.Id, updated), transaction.Revision);
+                long? now = command.Clock?.Time.MillisForLease(remainingTime.LeaseId);
+                long? deadline = remainingTime.RemainingMillis < LeaseRemainingTime.NoDeadline ? now + remainingTime.RemainingMillis : null;
+                LeaseRecord updatedRecord = record with
+                {
+                    RemainingMillis = Math.Min(remainingTime.RemainingMillis, record.TimeToLiveMillis),
+                    Deadline = deadline,
+                };
+                Write(remainingTime.LeaseId, updatedRecord);
+                if (updatedRecord.RemainingMillis > record.RemainingMillisAt(now ?? 0))
+                    journal?.AddLeaseChange(new LeaseChange(remainingTime.LeaseId, updatedRecord), transaction.Revision);
                 continue;
             }
             transaction.BeginCommand();
-            TryRevoke(reading.Id);
+            TryRevoke(remainingTime.LeaseId);
         }
     }
 

@@ -21,18 +21,18 @@ internal sealed class StoredRecordTable(MvccWriteTransaction transaction)
     /// <param name="version">The records' new version, which is the index of the log entry.</param>
     public bool TryChange(IReadOnlyList<RecordChange> changes, long version)
     {
-        List<byte[]> names = [.. changes.Select(change => BlobNames.Record(KeyRange.Bytes(change.Name)))];
-        for (int i = 0; i < names.Count; i++)
+        List<byte[]> blobNames = [.. changes.Select(change => BlobNames.Record(KeyRange.ToUtf8(change.Name)))];
+        for (int i = 0; i < blobNames.Count; i++)
         {
-            if (changes[i].Version is { } expected && expected != VersionOf(names[i]))
+            if (changes[i].Version is { } expectedVersion && expectedVersion != VersionOf(blobNames[i]))
                 return false;
         }
-        for (int i = 0; i < names.Count; i++)
+        for (int i = 0; i < blobNames.Count; i++)
         {
             if (changes[i].IsDeletion)
-                transaction.DeleteBlob(names[i]);
+                transaction.DeleteBlob(blobNames[i]);
             else
-                transaction.PutBlob(names[i], Encode(changes[i].Value.Span, version));
+                transaction.PutBlob(blobNames[i], Encode(changes[i].Value.Span, version));
         }
         return true;
     }

@@ -13,7 +13,7 @@ internal static class TransientValueRuleRecords
 {
     private const string NamePrefix = "raftkv/transient/";
 
-    private static readonly byte[] BlobPrefix = BlobNames.Record(KeyRange.Bytes(NamePrefix));
+    private static readonly byte[] BlobPrefix = BlobNames.Record(KeyRange.ToUtf8(NamePrefix));
 
     /// <summary>The change that adds a rule.</summary>
     public static RecordChange CreateAddChange(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix)

@@ -13,13 +13,14 @@ internal sealed class CustomSerializerCodec<TState>(IObjectSerializer<TState> se
 
     public override Func<TState, StateDifference?> CreateComparer(TState state, SerializedState bytes)
     {
-        (string type, string serializerName) = (typeof(TState).Name, serializer.GetType().Name);
+        (string stateTypeName, string serializerName) = (typeof(TState).Name, serializer.GetType().Name);
         int? version = (state as IVersionedState)?.Version;
         return other => (other as IVersionedState)?.Version != version
             ? new StateDifference(
-                $"{type}.Version", $"{serializerName} does not store {type}.Version. Write it in WriteState and read it in ReadState.")
+                $"{stateTypeName}.Version",
+                $"{serializerName} does not store {stateTypeName}.Version. Write it in WriteState and read it in ReadState.")
             : serializer.AreEqual(bytes.ToMemory(), serializer.WriteState(other))
                 ? null
-                : new StateDifference(type, $"{serializerName}.ReadState does not restore the state that WriteState wrote.");
+                : new StateDifference(stateTypeName, $"{serializerName}.ReadState does not restore the state that WriteState wrote.");
     }
 }

@@ -54,11 +54,11 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
         {
             // The command may have an unknown property that is safe to ignore. Retry through the adapter, which throws if it is not.
         }
-        ArrayBufferWriter<byte> adapted = new();
+        ArrayBufferWriter<byte> adaptedJson = new();
         using (JsonDocument document = JsonDocument.Parse(json, _documentOptions))
-        using (Utf8JsonWriter output = new(adapted))
+        using (Utf8JsonWriter output = new(adaptedJson))
             adapter.AdaptCommand(commandType.Name, document.RootElement, output);
-        return Read(adapted.WrittenSpan, commandType);
+        return Read(adaptedJson.WrittenSpan, commandType);
     }
 
     public override string GetCommandName(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command[..Math.Max(0, command.IndexOf(Space))]);
@@ -87,41 +87,42 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
         {
             // The state may have an unknown property that is safe to ignore. Retry through the adapter, which throws if it is not.
         }
-        return Read(SerializedState.Write(adapted =>
+        return Read(SerializedState.Write(adaptedJson =>
         {
             using JsonDocument document = JsonDocument.Parse(bytes.ToMemory(), _documentOptions);
-            using Utf8JsonWriter output = new(adapted);
+            using Utf8JsonWriter output = new(adaptedJson);
             adapter.AdaptState(document.RootElement, output, droppedPaths!);
         }));
     }
 
     public override Func<TState, StateDifference?> CreateComparer(TState state, SerializedState bytes)
     {
-        StateFingerprint original = contract.Fingerprint(state);
-        return other => contract.Fingerprint(other) is var copy && original.DescribeRoundTripLoss(copy) is { } loss
-            ? new StateDifference(original.FindDifferingPath(copy), loss)
+        StateFingerprint originalFingerprint = contract.Fingerprint(state);
+        return other =>
+            contract.Fingerprint(other) is var copyFingerprint && originalFingerprint.DescribeRoundTripLoss(copyFingerprint) is { } lossDescription
+            ? new StateDifference(originalFingerprint.FindDifferingPath(copyFingerprint), lossDescription)
             : null;
     }
 
     public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.FullStateTypeInfo);
 
-    private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommandType command) =>
-        (ICommand<TState>?)JsonSerializer.Deserialize(json, command.Info) ?? throw new JsonException(
+    private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommandType commandType) =>
+        (ICommand<TState>?)JsonSerializer.Deserialize(json, commandType.Info) ?? throw new JsonException(
             "The replicated object's command is the JSON value null.");
 
     private TState Read(SerializedState bytes)
     {
-        using Stream json = bytes.Open();
+        using Stream json = bytes.OpenRead();
         return JsonSerializer.Deserialize(json, contract.StateTypeInfo)
             ?? throw new JsonException("The replicated object's state is the JSON value null.");
     }
 
     private JsonCommandType FindCommandType(ReadOnlySpan<byte> command)
     {
-        ReadOnlySpan<byte> stored = command[..Math.Max(0, command.IndexOf(Space))];
-        foreach (JsonCommandType commandType in contract.Commands)
+        ReadOnlySpan<byte> storedName = command[..Math.Max(0, command.IndexOf(Space))];
+        foreach (JsonCommandType commandType in contract.CommandTypes)
         {
-            if (stored.SequenceEqual(commandType.Utf8Name))
+            if (storedName.SequenceEqual(commandType.Utf8Name))
                 return commandType;
         }
         string name = GetCommandName(command);

@@ -1,8 +1,8 @@
 namespace RaftKv.Objects;
 
 /// <summary>Serializes the state and the commands of one replica. It is called from several threads.</summary>
-/// <param name="serializer">The application's context or serializer.</param>
-internal abstract class ObjectCodec<TState>(Type serializer)
+/// <param name="serializerType">The application's context or serializer.</param>
+internal abstract class ObjectCodec<TState>(Type serializerType)
 {
     /// <summary>This build's schema, or null for a custom serializer.</summary>
     public virtual ObjectSchema? Schema => null;
@@ -40,7 +40,7 @@ internal abstract class ObjectCodec<TState>(Type serializer)
     /// <summary>Writes the state for operators.</summary>
     /// <exception cref="NotSupportedException">The state has no JSON form.</exception>
     public virtual void WriteJson(TState state, Stream destination) =>
-        throw new NotSupportedException($"The replicated object's state is stored by {serializer.Name}, not as JSON.");
+        throw new NotSupportedException($"The replicated object's state is stored by {serializerType.Name}, not as JSON.");
 }
 
 /// <summary>How two states differ.</summary>

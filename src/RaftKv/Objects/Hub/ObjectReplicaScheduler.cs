@@ -16,12 +16,12 @@ internal sealed class ObjectReplicaScheduler
     private static readonly KeyRange AllObjectKeys = KeyRange.Prefix(ObjectKeyLayout.RootPrefix);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, List<ParkedRunner>> _parked = [];
-    private readonly Dictionary<string, Func<CancellationToken, Task>> _disposedObjects = [];
+    private readonly Dictionary<string, List<ParkedRunner>> _parkedRunnersByName = [];
+    private readonly Dictionary<string, Func<CancellationToken, Task>> _snapshotActionsOfDisposedObjects = [];
     private volatile IObjectReplicaRunner[] _runners = [];
-    private volatile IObjectReplicaRunner[] _active = [];
+    private volatile IObjectReplicaRunner[] _activeRunners = [];
     private ITimer? _timer;
-    private long _ticks;
+    private long _tickCount;
 
     // Every parked replica has been woken for all its changes up to this revision.
     private long _scannedRevision;
@@ -41,14 +41,14 @@ internal sealed class ObjectReplicaScheduler
     public IReadOnlyList<IObjectReplicaRunner> Runners => _runners;
 
     /// <summary>The number of replicas that are not parked.</summary>
-    public int ActiveCount => _active.Length;
+    public int ActiveRunnerCount => _activeRunners.Length;
 
     public void Add(IObjectReplicaRunner runner)
     {
         lock (_lock)
         {
-            (_runners, _active) = ([.. _runners, runner], [.. _active, runner]);
-            _disposedObjects.Remove(runner.Name);
+            (_runners, _activeRunners) = ([.. _runners, runner], [.. _activeRunners, runner]);
+            _snapshotActionsOfDisposedObjects.Remove(runner.Name);
             if (_timer is not null)
                 return;
             _timer = Host.Node.Time.CreateTimer(static self => ((ObjectReplicaScheduler)self!).Tick(), this, TickInterval, TickInterval);
@@ -61,7 +61,7 @@ internal sealed class ObjectReplicaScheduler
         lock (_lock)
         {
             Unpark(runner);
-            (_runners, _active) = (Array.FindAll(_runners, other => other != runner), Array.FindAll(_active, other => other != runner));
+            (_runners, _activeRunners) = (Array.FindAll(_runners, other => other != runner), Array.FindAll(_activeRunners, other => other != runner));
             if (_runners.Length > 0)
                 return;
             Host.Signal.Changed -= OnStoreChanged;
@@ -73,12 +73,12 @@ internal sealed class ObjectReplicaScheduler
     /// <summary>Notes an object that was disposed with commands after its snapshot. Disposal is synchronous, so it cannot store one.</summary>
     /// <param name="name">The object's name.</param>
     /// <param name="takeSnapshot">Opens the object again and stores a snapshot, if that is still needed when the store closes.</param>
-    public void OnDisposed(string name, Func<CancellationToken, Task> takeSnapshot)
+    public void OnObjectDisposed(string name, Func<CancellationToken, Task> takeSnapshot)
     {
         lock (_lock)
         {
-            if (_disposedObjects.Count < DisposedObjectsMax && !_runners.Any(runner => runner.Name == name))
-                _disposedObjects[name] = takeSnapshot;
+            if (_snapshotActionsOfDisposedObjects.Count < DisposedObjectsMax && !_runners.Any(runner => runner.Name == name))
+                _snapshotActionsOfDisposedObjects[name] = takeSnapshot;
         }
     }
 
@@ -88,8 +88,8 @@ internal sealed class ObjectReplicaScheduler
         List<Func<CancellationToken, Task>> snapshotActions;
         lock (_lock)
         {
-            snapshotActions = [.. _disposedObjects.Values];
-            _disposedObjects.Clear();
+            snapshotActions = [.. _snapshotActionsOfDisposedObjects.Values];
+            _snapshotActionsOfDisposedObjects.Clear();
             foreach (IObjectReplicaRunner runner in _runners)
                 snapshotActions.Add(runner.SnapshotBeforeStopAsync);
         }
@@ -107,12 +107,13 @@ internal sealed class ObjectReplicaScheduler
     {
         lock (_lock)
         {
-            if (!_active.Contains(runner))
+            if (!_activeRunners.Contains(runner))
                 return;
-            _scannedRevision = _parked.Count == 0 ? appliedRevision : Math.Min(_scannedRevision, appliedRevision);
-            _scannedStoreGeneration = _parked.Count == 0 ? storeGeneration : Math.Min(_scannedStoreGeneration, storeGeneration);
-            _active = Array.FindAll(_active, other => other != runner);
-            (_parked.GetValueOrDefault(runner.Name) ?? (_parked[runner.Name] = [])).Add(new ParkedRunner(runner, appliedRevision));
+            _scannedRevision = _parkedRunnersByName.Count == 0 ? appliedRevision : Math.Min(_scannedRevision, appliedRevision);
+            _scannedStoreGeneration = _parkedRunnersByName.Count == 0 ? storeGeneration : Math.Min(_scannedStoreGeneration, storeGeneration);
+            _activeRunners = Array.FindAll(_activeRunners, other => other != runner);
+            (_parkedRunnersByName.GetValueOrDefault(runner.Name) ?? (_parkedRunnersByName[runner.Name] = [])).Add(
+                new ParkedRunner(runner, appliedRevision));
         }
         BeginScan();
     }
@@ -123,13 +124,13 @@ internal sealed class ObjectReplicaScheduler
     {
         lock (_lock)
         {
-            if (_parked.GetValueOrDefault(runner.Name) is not { } parkedRunners
-                || parkedRunners.Find(entry => entry.Runner == runner) is not { } parked)
+            if (_parkedRunnersByName.GetValueOrDefault(runner.Name) is not { } parkedRunners
+                || parkedRunners.Find(entry => entry.Runner == runner) is not { } parkedRunner)
                 return 0;
-            if (parkedRunners.Remove(parked) && parkedRunners.Count == 0)
-                _parked.Remove(runner.Name);
-            _active = [.. _active, runner];
-            return parked.LastUnchangedRevision ?? _scannedRevision;
+            if (parkedRunners.Remove(parkedRunner) && parkedRunners.Count == 0)
+                _parkedRunnersByName.Remove(runner.Name);
+            _activeRunners = [.. _activeRunners, runner];
+            return parkedRunner.LastUnchangedRevision ?? _scannedRevision;
         }
     }
 
@@ -140,21 +141,21 @@ internal sealed class ObjectReplicaScheduler
             runner.Wake();
     }
 
-    private ObjectVersionProber.Response RespondToProbe(string name) =>
+    private ObjectVersionProber.ProbeResponse RespondToProbe(string name) =>
         new(_runners.Where(entry => entry.Name == name).Min(static entry => entry.LatestVersion));
 
     private void Tick()
     {
-        long tick = Interlocked.Increment(ref _ticks);
+        long tick = Interlocked.Increment(ref _tickCount);
         foreach (IObjectReplicaRunner runner in _runners)
             runner.Tick(tick);
     }
 
     private void OnStoreChanged()
     {
-        foreach (IObjectReplicaRunner runner in Host.Signal.CloseReason is null ? _active : _runners)
+        foreach (IObjectReplicaRunner runner in Host.Signal.CloseReason is null ? _activeRunners : _runners)
             runner.Wake();
-        if (_active.Length < _runners.Length)
+        if (_activeRunners.Length < _runners.Length)
             BeginScan();
     }
 
@@ -163,63 +164,65 @@ internal sealed class ObjectReplicaScheduler
         lock (_lock)
         {
             bool isBehind = _scannedRevision < Host.Signal.Revision || _scannedStoreGeneration != Host.Signal.StoreGeneration;
-            if (_isScanning || !isBehind || _parked.Count == 0 || Host.Signal.CloseReason is not null)
+            if (_isScanning || !isBehind || _parkedRunnersByName.Count == 0 || Host.Signal.CloseReason is not null)
                 return;
             _isScanning = true;
         }
-        Host.Node.ContinueRead(Scan);
+        Host.Node.ContinueRead(ScanStoreChanges);
     }
 
-    private void Scan()
+    private void ScanStoreChanges()
     {
-        long from;
+        long scannedRevision;
         lock (_lock)
-            from = _scannedRevision;
+            scannedRevision = _scannedRevision;
         (long storeGeneration, long revision) = (Host.Signal.StoreGeneration, Host.Signal.Revision);
-        ChangeBatch? changes = TryReadChanges(from);
-        List<ParkedRunner> woken = [];
+        ChangeBatch? changes = TryReadChanges(scannedRevision);
+        List<ParkedRunner> runnersToWake = [];
         lock (_lock)
         {
             _isScanning = false;
             if (changes is null || _scannedStoreGeneration != storeGeneration)
             {
                 // The changes are unknown, so wake all parked replicas and let each catch up on its own.
-                woken.AddRange(
-                    _parked.Values.SelectMany(static parkedRunners => parkedRunners).Where(static entry => entry.LastUnchangedRevision is null));
-                woken.ForEach(static entry => entry.LastUnchangedRevision = 0);
+                runnersToWake.AddRange(
+                    _parkedRunnersByName.Values.SelectMany(static parkedRunners => parkedRunners).Where(
+                        static entry => entry.LastUnchangedRevision is null));
+                runnersToWake.ForEach(static entry => entry.LastUnchangedRevision = 0);
                 (_scannedRevision, _scannedStoreGeneration) = (revision, storeGeneration);
             }
-            else if (_scannedRevision == from)
+            else if (_scannedRevision == scannedRevision)
             {
                 foreach (StoreChange change in changes.Changes)
-                    woken.AddRange(MarkAffected(change));
+                    runnersToWake.AddRange(MarkAffected(change));
                 _scannedRevision = changes.NextRevision - 1;
             }
         }
-        woken.ForEach(static entry => entry.Runner.Wake());
+        runnersToWake.ForEach(static entry => entry.Runner.Wake());
         BeginScan();
     }
 
     private IEnumerable<ParkedRunner> MarkAffected(StoreChange change)
     {
         string name = Encoding.UTF8.GetString(change.Current.Key.Span[ObjectKeyLayout.RootPrefix.Length..]).Split('/')[0];
-        foreach (ParkedRunner parked in _parked.GetValueOrDefault(name) ?? [])
+        foreach (ParkedRunner parkedRunner in _parkedRunnersByName.GetValueOrDefault(name) ?? [])
         {
-            if (parked.LastUnchangedRevision is not null || change.Revision <= parked.AppliedRevision)
+            if (parkedRunner.LastUnchangedRevision is not null || change.Revision <= parkedRunner.AppliedRevision)
                 continue;
-            parked.LastUnchangedRevision = change.Revision - 1;
-            yield return parked;
+            parkedRunner.LastUnchangedRevision = change.Revision - 1;
+            yield return parkedRunner;
         }
     }
 
     // Returns null if the changes cannot be read from the history, for example after a compaction.
-    private ChangeBatch? TryReadChanges(long after)
+    private ChangeBatch? TryReadChanges(long afterRevision)
     {
         try
         {
-            return Host.Reader.Read(view => view.Revision <= after || after + 1 < view.CompactedRevision
+            return Host.Reader.Read(view => view.Revision <= afterRevision || afterRevision + 1 < view.CompactedRevision
                 ? null
-                : view.ReadChanges(new ChangeQuery { FromRevision = after + 1, Key = AllObjectKeys.Start, RangeEnd = AllObjectKeys.End!.Value }))
+                : view.ReadChanges(
+                    new ChangeQuery { FromRevision = afterRevision + 1, Key = AllObjectKeys.Start, RangeEnd = AllObjectKeys.End!.Value }))
                 is { Status: RevisionStatus.Ok } changes ? changes : null;
         }
         catch (RaftKvException)

@@ -9,7 +9,7 @@ namespace RaftKv.Objects;
 /// <summary>Asks members, by datagrams, whether they run an object. Members of release 4ad1ca47 never respond.</summary>
 /// <param name="node">This member.</param>
 /// <param name="respond">Returns this member's response for an object name.</param>
-internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVersionProber.Response> respond)
+internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVersionProber.ProbeResponse> respond)
 {
     private const byte DatagramKind = 3;
     private const int AttemptsMax = 4;
@@ -22,7 +22,7 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
 
     /// <summary>Queries every member except witnesses, for up to a second.</summary>
     /// <returns>The response of each such member; null for one that did not respond.</returns>
-    public async Task<Dictionary<long, Response?>> QueryAsync(string name)
+    public async Task<Dictionary<long, ProbeResponse?>> QueryAsync(string name)
     {
         long[] members =
             [.. node.Members.List().Where(static member => member.Kind != MemberKind.Witness).Select(static member => member.NodeId.Value)];
@@ -47,11 +47,11 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
         if (isResponse)
         {
             _ = reader.ReadInt64();
-            Response response = new(reader.ReadFlag() ? (int)reader.ReadVarint(int.MaxValue) : null);
-            if (!reader.Failed && _pendingProbes.TryGetValue(requestId, out PendingProbe? probe))
+            ProbeResponse response = new(reader.ReadFlag() ? (int)reader.ReadVarint(int.MaxValue) : null);
+            if (!reader.HasFailed && _pendingProbes.TryGetValue(requestId, out PendingProbe? probe))
                 probe.Add(from.Value, response);
         }
-        else if (Encoding.UTF8.GetString(reader.ReadBytes().Span) is var name && !reader.Failed)
+        else if (Encoding.UTF8.GetString(reader.ReadBytes().Span) is var name && !reader.HasFailed)
         {
             node.SendDatagram(from, Encode(requestId, isResponse: true, respond(name).Write));
         }
@@ -68,7 +68,7 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
     /// <param name="LatestVersion">
     /// The lowest <see cref="IObjectReplicaRunner.LatestVersion"/> among the member's replicas of the object, or null if it runs none.
     /// </param>
-    internal sealed record Response(int? LatestVersion)
+    internal sealed record ProbeResponse(int? LatestVersion)
     {
         public void Write(FieldWriter writer)
         {
@@ -79,16 +79,16 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
         }
     }
 
-    private sealed class PendingProbe(long[] members)
+    private sealed class PendingProbe(long[] memberIds)
     {
-        public ConcurrentDictionary<long, Response> Responses { get; } = new();
+        public ConcurrentDictionary<long, ProbeResponse> Responses { get; } = new();
 
         public TaskCompletionSource Completion { get; } = new();
 
-        public void Add(long member, Response response)
+        public void Add(long memberId, ProbeResponse response)
         {
-            Responses[member] = response;
-            if (members.All(Responses.ContainsKey))
+            Responses[memberId] = response;
+            if (memberIds.All(Responses.ContainsKey))
                 Completion.TrySetResult();
         }
     }

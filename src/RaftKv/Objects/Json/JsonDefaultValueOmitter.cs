@@ -57,26 +57,29 @@ internal sealed class JsonDefaultValueOmitter
         }
     }
 
-    private static PropertyDefaults? FindPropertyDefaults(JsonPropertyInfo property, JsonTypeInfo owner, object? instance)
+    private static PropertyDefaults? FindPropertyDefaults(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, object? instance)
     {
         JsonParameterInfo? parameter = property.AssociatedParameter;
         bool isConstructorArgument = parameter is { IsMemberInitializer: false };
         if (!isConstructorArgument && instance is null)
             return null;
-        object? initial = isConstructorArgument ? ValueOrDefault(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
-        bool isPlainSetter = owner.CreateObject is not null && property.Set is not null
+        object? initialValue = isConstructorArgument ? ValueOrDefault(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
+        bool isPlainSetter = declaringTypeInfo.CreateObject is not null && property.Set is not null
             && (property.AttributeProvider as PropertyInfo)?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
         // A missing init-only property is deserialized as the type's default. For a nullable number that is null, not 0.
-        bool isTypeDefault = IsDefault(initial) && Equals(initial, ValueOrDefault(null, property.PropertyType));
-        bool isRestoredWhenMissing = parameter is not null ? isTypeDefault : isPlainSetter && (IsDefault(initial) || IsEmptyCollection(initial));
+        bool isTypeDefault = IsDefault(initialValue) && Equals(initialValue, ValueOrDefault(null, property.PropertyType));
+        bool isRestoredWhenMissing = parameter is not null
+            ? isTypeDefault
+            : isPlainSetter && (IsDefault(initialValue) || IsEmptyCollection(initialValue));
         JsonIgnoreCondition condition =
-            (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition ?? owner.Options.DefaultIgnoreCondition;
+            (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition
+                ?? declaringTypeInfo.Options.DefaultIgnoreCondition;
         return new PropertyDefaults(
-            initial,
+            initialValue,
             IsOmitted: isRestoredWhenMissing && property is { IsRequired: false, CustomConverter: null }
                 && condition != JsonIgnoreCondition.WhenWriting,
             IsResetWhenMissing: parameter is { IsMemberInitializer: true } && !property.IsRequired
-                && !Equals(initial, ValueOrDefault(null, property.PropertyType)),
+                && !Equals(initialValue, ValueOrDefault(null, property.PropertyType)),
             WasOmittedByOptions: condition == JsonIgnoreCondition.WhenWritingDefault
                 || (condition == JsonIgnoreCondition.WhenWritingNull && ValueOrDefault(null, property.PropertyType) is null));
     }
@@ -104,8 +107,8 @@ internal sealed class JsonDefaultValueOmitter
     private static bool IsEmptyCollection(object? value) => value is IEnumerable items
         && (items is Array || items.GetType().Namespace == "System.Collections.Generic") && !items.GetEnumerator().MoveNext();
 
-    private static bool EqualsEmptyInitialValue(object? value, object? initial) =>
-        value?.GetType() == initial?.GetType() && (initial is IEnumerable ? IsEmptyCollection(value) : IsDefault(value));
+    private static bool EqualsEmptyInitialValue(object? value, object? initialValue) =>
+        value?.GetType() == initialValue?.GetType() && (initialValue is IEnumerable ? IsEmptyCollection(value) : IsDefault(value));
 
     /// <param name="InitialValue">The value in a new instance.</param>
     /// <param name="IsOmitted">Whether that value is left out of the JSON.</param>

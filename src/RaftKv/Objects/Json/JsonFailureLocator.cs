@@ -11,9 +11,9 @@ internal static class JsonFailureLocator
 
     /// <summary>Describes the failure with the member's path and the fix.</summary>
     public static string Explain(object value, JsonTypeInfo info, Exception failure) =>
-        Find(value, info, info.Type.Name, 0) ?? $"{info.Type.Name} cannot be written: {failure.Message}";
+        FindFailure(value, info, info.Type.Name, 0) ?? $"{info.Type.Name} cannot be written: {failure.Message}";
 
-    private static string? Find(object? value, JsonTypeInfo info, string path, int depth)
+    private static string? FindFailure(object? value, JsonTypeInfo info, string path, int depth)
     {
         if (value is null || CatchException(() => JsonSerializer.Serialize(Stream.Null, value, info)) is not { } failure)
             return null;
@@ -21,23 +21,25 @@ internal static class JsonFailureLocator
             return $"{path} is nested too deeply, or is part of a cycle. Refer to an object by its id.";
         if (info.Type.Name == "ImmutableArray`1" && CatchException(() => ((IEnumerable)value).GetEnumerator()) is not null)
             return $"{path} is a default ImmutableArray, which JSON cannot write. Initialize it with [].";
-        if (info.PolymorphismOptions is not null && info.Options.TryGetTypeInfo(value.GetType(), out JsonTypeInfo? derived))
-            info = derived;
+        if (info.PolymorphismOptions is not null && info.Options.TryGetTypeInfo(value.GetType(), out JsonTypeInfo? derivedTypeInfo))
+            info = derivedTypeInfo;
         foreach (JsonPropertyInfo property in info.Properties.Where(static property => property.Get is not null))
         {
             (string memberPath, object? memberValue) = ($"{path}.{TypeLayout.NameOf(property)}", null);
-            if (CatchException(() => memberValue = property.Get!(value)) is { } thrown)
-                return $"The getter of {memberPath} throws {thrown.GetType().Name}. Mark a computed property [JsonIgnore], or make it a method.";
-            if (property.CustomConverter is null && FindIn(memberValue, property.PropertyType, memberPath) is { } found)
-                return found;
+            if (CatchException(() => memberValue = property.Get!(value)) is { } getterException)
+                return $"The getter of {memberPath} throws {getterException.GetType().Name}. Mark a computed property [JsonIgnore], "
+                    + "or make it a method.";
+            if (property.CustomConverter is null && FindFailureInMember(memberValue, property.PropertyType, memberPath) is { } failureDescription)
+                return failureDescription;
         }
         IEnumerable items = info.ElementType is null ? Array.Empty<object>() : (value as IDictionary)?.Values ?? value as IEnumerable ?? "";
-        return items.Cast<object?>().Select(item => FindIn(item, info.ElementType!, path + "[]")).FirstOrDefault(static found => found is not null)
+        return items.Cast<object?>().Select(item => FindFailureInMember(item, info.ElementType!, path + "[]")).FirstOrDefault(
+            static failureDescription => failureDescription is not null)
             ?? $"{path} cannot be written: {failure.Message}";
 
-        string? FindIn(object? memberValue, Type type, string memberPath) =>
+        string? FindFailureInMember(object? memberValue, Type type, string memberPath) =>
             info.Options.TryGetTypeInfo(Nullable.GetUnderlyingType(type) ?? type, out JsonTypeInfo? memberInfo)
-                ? Find(memberValue, memberInfo, memberPath, depth + 1)
+                ? FindFailure(memberValue, memberInfo, memberPath, depth + 1)
                 : null;
     }
 
@@ -48,9 +50,9 @@ internal static class JsonFailureLocator
             action();
             return null;
         }
-        catch (Exception thrown) when (thrown is not OutOfMemoryException)
+        catch (Exception getterException) when (getterException is not OutOfMemoryException)
         {
-            return thrown;
+            return getterException;
         }
     }
 }

@@ -16,41 +16,42 @@ internal static class JsonRoundTripValidator
     /// <summary>Lists the root types and all types reachable from them, each with the first member path that leads to it.</summary>
     public static List<(JsonTypeInfo Info, string Path)> ReachableTypes(IEnumerable<JsonTypeInfo> roots)
     {
-        List<(JsonTypeInfo Info, string Path)> found = [.. roots.Select(static root => (root, root.Type.Name))];
-        HashSet<Type> seen = [.. found.Select(static root => root.Info.Type)];
-        for (int i = 0; i < found.Count; i++)
+        List<(JsonTypeInfo Info, string Path)> reachableTypes = [.. roots.Select(static root => (root, root.Type.Name))];
+        HashSet<Type> seenTypes = [.. reachableTypes.Select(static root => root.Info.Type)];
+        for (int i = 0; i < reachableTypes.Count; i++)
         {
-            foreach ((Type declared, string pathSegment) in ReferencedTypes(found[i].Info))
+            foreach ((Type declaredType, string pathSegment) in ReferencedTypes(reachableTypes[i].Info))
             {
-                Type memberType = Nullable.GetUnderlyingType(declared) ?? declared;
-                if (seen.Add(memberType) && found[i].Info.Options.TryGetTypeInfo(memberType, out JsonTypeInfo? next))
-                    found.Add((next, found[i].Path + pathSegment));
+                Type memberType = Nullable.GetUnderlyingType(declaredType) ?? declaredType;
+                if (seenTypes.Add(memberType) && reachableTypes[i].Info.Options.TryGetTypeInfo(memberType, out JsonTypeInfo? memberTypeInfo))
+                    reachableTypes.Add((memberTypeInfo, reachableTypes[i].Path + pathSegment));
             }
         }
-        return found;
+        return reachableTypes;
     }
 
     /// <summary>Rejects classes with members that JSON never stores.</summary>
     /// <exception cref="ArgumentException">A member would be lost. The message lists all such members.</exception>
     public static void ThrowIfMembersLost(IEnumerable<JsonTypeInfo> roots)
     {
-        string[] lost =
+        string[] lostMembers =
         [
             .. ReachableTypes(roots).Where(static entry => entry.Info is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: false })
                 .SelectMany(static entry => FindUnserializedMembers(entry.Info)
                     .Select(member => $"{(entry.Info.Type.IsGenericType ? entry.Path : entry.Info.Type.Name)}.{member}")),
         ];
-        if (lost.Length > 0)
+        if (lostMembers.Length > 0)
         {
-            throw new ArgumentException($"A JSON round trip would lose {string.Join(", ", lost)}. Make each a public property with get and set, or "
+            throw new ArgumentException(
+                $"A JSON round trip would lose {string.Join(", ", lostMembers)}. Make each a public property with get and set, or "
                 + "mark it [JsonIgnore] if it does not need to be stored. Replace a tuple, or another type that you cannot change, "
                 + "with a record or a list.");
         }
     }
 
     /// <summary>Describes the members that JSON restores correctly only for some values, each with its fix. Returns null if there are none.</summary>
-    public static string? FindWarnings(JsonTypeInfo state) =>
-        string.Join(' ', ReachableTypes([state]).Select(static entry => DescribeWarning(entry.Info, entry.Path))
+    public static string? FindWarnings(JsonTypeInfo stateTypeInfo) =>
+        string.Join(' ', ReachableTypes([stateTypeInfo]).Select(static entry => DescribeWarning(entry.Info, entry.Path))
             .OfType<string>()) is { Length: > 0 } warnings ? warnings : null;
 
     /// <summary>
@@ -60,15 +61,15 @@ internal static class JsonRoundTripValidator
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
     public static IEnumerable<FieldInfo> StoredFields(Type type, Type? stopAtBase)
     {
-        HashSet<string> ignored = new(StringComparer.OrdinalIgnoreCase);
+        HashSet<string> ignoredNames = new(StringComparer.OrdinalIgnoreCase);
         List<FieldInfo> fields = [];
         for (Type? currentType = type; currentType is not null && currentType != stopAtBase; currentType = currentType.BaseType)
         {
-            ignored.UnionWith(
+            ignoredNames.UnionWith(
                 currentType.GetProperties(DeclaredMemberFlags).Where(IsIgnored).Select(static property => PropertyNameOf(property.Name)));
             fields.AddRange(currentType.GetFields(DeclaredMemberFlags).Where(static field => !IsIgnored(field)));
         }
-        return fields.Where(field => !ignored.Contains(PropertyNameOf(field.Name)));
+        return fields.Where(field => !ignoredNames.Contains(PropertyNameOf(field.Name)));
     }
 
     public static bool IsStack(Type type) => TypeLayout.FindCollectionBaseType(type)?.Name.Contains("Stack", StringComparison.Ordinal) == true;
@@ -81,7 +82,7 @@ internal static class JsonRoundTripValidator
     {
         if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsSealed)
             return;
-        Action<object>? original = info.OnSerializing;
+        Action<object>? originalCallback = info.OnSerializing;
         info.OnSerializing = value =>
         {
             if (value.GetType() != info.Type)
@@ -89,7 +90,7 @@ internal static class JsonRoundTripValidator
                 throw new NotSupportedException($"A {value.GetType().Name} would be deserialized as a {info.Type.Name}: "
                     + $"give {info.Type.Name} a [JsonDerivedType] with a discriminator for it.");
             }
-            original?.Invoke(value);
+            originalCallback?.Invoke(value);
         };
     }
 
@@ -120,20 +121,23 @@ internal static class JsonRoundTripValidator
 
     private static List<string> FindUnserializedMembers(JsonTypeInfo info)
     {
-        HashSet<string> covered = new(StringComparer.OrdinalIgnoreCase);
+        HashSet<string> coveredMemberNames = new(StringComparer.OrdinalIgnoreCase);
         foreach (JsonPropertyInfo property in info.Properties)
         {
             if (property.AttributeProvider is MemberInfo member && (RoundTrips(property, info) || IsIgnored(member)))
-                covered.Add(PropertyNameOf(member.Name));
+                coveredMemberNames.Add(PropertyNameOf(member.Name));
         }
-        return [.. StoredFields(info.Type, null).Select(static field => PropertyNameOf(field.Name)).Where(name => !covered.Contains(name))];
+        return [.. StoredFields(info.Type, null).Select(static field => PropertyNameOf(field.Name)).Where(
+            name => !coveredMemberNames.Contains(name))];
     }
 
-    public static bool RoundTrips(JsonPropertyInfo property, JsonTypeInfo owner) =>
-        property.Get is not null && (property.Set is not null || property.AssociatedParameter is not null || IsPopulatedInPlace(property, owner));
+    public static bool RoundTrips(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo) =>
+        property.Get is not null
+            && (property.Set is not null || property.AssociatedParameter is not null || IsPopulatedInPlace(property, declaringTypeInfo));
 
-    public static bool IsPopulatedInPlace(JsonPropertyInfo property, JsonTypeInfo owner) => JsonObjectCreationHandling.Populate
-        == (property.ObjectCreationHandling ?? owner.PreferredPropertyObjectCreationHandling ?? owner.Options.PreferredObjectCreationHandling);
+    public static bool IsPopulatedInPlace(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo) => JsonObjectCreationHandling.Populate
+        == (property.ObjectCreationHandling
+            ?? declaringTypeInfo.PreferredPropertyObjectCreationHandling ?? declaringTypeInfo.Options.PreferredObjectCreationHandling);
 
     private static bool IsIgnored(MemberInfo member) => member.GetCustomAttribute<JsonIgnoreAttribute>() is { Condition: JsonIgnoreCondition.Always };
 

@@ -24,38 +24,43 @@ internal sealed class ObjectJsonContract<TState>
         ContextType = contextType;
         if (contextType.GetProperty("Default", BindingFlags.Public | BindingFlags.Static)?.GetValue(null) is not JsonSerializerContext context)
             throw new ArgumentException($"{ContextType.Name} is not a generated context. Make it partial, and add [JsonSerializable] for each type.");
-        JsonDefaultValueOmitter defaults = new();
-        JsonSerializerOptions full = new(context.Options)
+        JsonDefaultValueOmitter defaultValueOmitter = new();
+        JsonSerializerOptions fullOptions = new(context.Options)
         {
             UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
             TypeInfoResolver = context.WithAddedModifier(JsonRoundTripValidator.RejectUndeclaredDerivedTypes),
         };
-        JsonSerializerOptions stored = new(full) { TypeInfoResolver = full.TypeInfoResolver.WithAddedModifier(defaults.ModifyTypeInfo) };
-        full.MakeReadOnly();
-        stored.MakeReadOnly();
-        FullStateTypeInfo = full.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
+        JsonSerializerOptions storageOptions = new(fullOptions)
+        {
+            TypeInfoResolver = fullOptions.TypeInfoResolver.WithAddedModifier(defaultValueOmitter.ModifyTypeInfo),
+        };
+        fullOptions.MakeReadOnly();
+        storageOptions.MakeReadOnly();
+        FullStateTypeInfo = fullOptions.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
             ? (JsonTypeInfo<TState>)state
             : throw new ArgumentException(MissingTypeMessage(typeof(TState)));
-        StateTypeInfo = (JsonTypeInfo<TState>)stored.GetTypeInfo(typeof(TState));
+        StateTypeInfo = (JsonTypeInfo<TState>)storageOptions.GetTypeInfo(typeof(TState));
         List<JsonCommandType> commands = [];
         foreach (PropertyInfo property in contextType.GetProperties(BindingFlags.Public | BindingFlags.Instance))
         {
             if (property.GetValue(context) is JsonTypeInfo { Type: { IsAbstract: false } type } && type.IsAssignableTo(typeof(ICommand<TState>)))
-                commands.Add(new JsonCommandType(property.Name, Encoding.UTF8.GetBytes(property.Name), stored.GetTypeInfo(type)));
+                commands.Add(new JsonCommandType(property.Name, Encoding.UTF8.GetBytes(property.Name), storageOptions.GetTypeInfo(type)));
         }
         if (commands.Count == 0)
         {
             throw new ArgumentException(
                 $"{ContextType.Name} has no command for {typeof(TState).Name}: add [JsonSerializable] to the context for each command type.");
         }
-        (Commands, CommandsByType) =
+        (CommandTypes, CommandsByType) =
             ([.. commands], commands.DistinctBy(static entry => entry.Info.Type).ToDictionary(static entry => entry.Info.Type));
         JsonTypeInfo[] roots = [StateTypeInfo, .. commands.Select(static command => command.Info)];
         JsonRoundTripValidator.ThrowIfMembersLost(roots);
         JsonTypeInfo[] types = [.. JsonRoundTripValidator.ReachableTypes(roots).Select(static entry => entry.Info)];
-        defaults.IsDisabled = types.Any(static owner => owner.Properties.Any(property => JsonRoundTripValidator.IsPopulatedInPlace(property, owner)
+        defaultValueOmitter.IsDisabled = types.Any(
+            static owner => owner.Properties.Any(property => JsonRoundTripValidator.IsPopulatedInPlace(property, owner)
             && owner.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? propertyInfo) && propertyInfo.Kind == JsonTypeInfoKind.Object));
-        Schema = new SchemaBuilder(full, defaults).Build(StateTypeInfo, commands.Select(static command => (command.Name, command.Info)));
+        Schema = new SchemaBuilder(fullOptions, defaultValueOmitter).Build(
+            StateTypeInfo, commands.Select(static command => (command.Name, command.Info)));
         SchemaBytes = Schema.Write();
         bool hasConverters = types.Any(static info => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly
             || info.Properties.Any(static property => property.CustomConverter is not null));
@@ -71,7 +76,7 @@ internal sealed class ObjectJsonContract<TState>
     /// <summary>Serializes the state including empty values.</summary>
     public JsonTypeInfo<TState> FullStateTypeInfo { get; }
 
-    public JsonCommandType[] Commands { get; }
+    public JsonCommandType[] CommandTypes { get; }
 
     public Dictionary<Type, JsonCommandType> CommandsByType { get; }
 
@@ -101,24 +106,25 @@ internal sealed class ObjectJsonContract<TState>
     // stored commands, so its problem is returned as a warning.
     private string? CheckInitialState(bool hasConverters)
     {
-        TState initial = new();
+        TState initialState = new();
         bool throwsOnFailure = StateTypeInfo.CreateObject is not null;
-        StateFingerprint original, full, stored;
+        StateFingerprint originalFingerprint, fullFingerprint, storedFingerprint;
         try
         {
-            (full, stored, original) = (FingerprintCopy(FullStateTypeInfo), FingerprintCopy(StateTypeInfo), Fingerprint(initial));
+            (fullFingerprint, storedFingerprint, originalFingerprint) =
+                (FingerprintAfterRoundTrip(FullStateTypeInfo), FingerprintAfterRoundTrip(StateTypeInfo), Fingerprint(initialState));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            string reason = JsonFailureLocator.Explain(initial, FullStateTypeInfo, failure);
+            string reason = JsonFailureLocator.Explain(initialState, FullStateTypeInfo, failure);
             return throwsOnFailure ? throw new ArgumentException(reason, failure) : reason;
         }
-        return throwsOnFailure && !hasConverters && original.FindLostComparers(full) is { } lostComparersMessage
+        return throwsOnFailure && !hasConverters && originalFingerprint.FindLostComparers(fullFingerprint) is { } lostComparersMessage
             ? throw new ArgumentException(lostComparersMessage)
-            : original.DescribeRoundTripLoss(stored);
+            : originalFingerprint.DescribeRoundTripLoss(storedFingerprint);
 
-        StateFingerprint FingerprintCopy(JsonTypeInfo<TState> info) =>
-            Fingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(initial, info), info)!);
+        StateFingerprint FingerprintAfterRoundTrip(JsonTypeInfo<TState> info) =>
+            Fingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(initialState, info), info)!);
     }
 }
 

@@ -6,41 +6,41 @@ namespace RaftKv.Objects;
 
 /// <summary>Derives a build's <see cref="ObjectSchema"/> from its JSON metadata.</summary>
 /// <param name="options">Options that omit nothing.</param>
-/// <param name="defaults">The defaults of the properties that are passed in.</param>
-internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaultValueOmitter defaults)
+/// <param name="defaultValueOmitter">The defaults of the properties that are passed in.</param>
+internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaultValueOmitter defaultValueOmitter)
 {
     // Mutually referencing types have exponentially many paths. Beyond these limits, the deepest paths are left out of the schema.
     private const int ShapesMax = 8192;
     private const int DepthMax = 48;
     private const int InitialValueLengthMax = 256;
 
-    private readonly Queue<(JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors)> _pending = new();
+    private readonly Queue<(JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors)> _shapesToPopulate = new();
     private int _shapeCount;
 
     public ObjectSchema Build(JsonTypeInfo state, IEnumerable<(string Name, JsonTypeInfo Info)> commands)
     {
         ObjectSchema schema = new() { Name = state.Type.Name, State = CreateShape(state.Type, state, []) };
         schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => CreateShape(command.Info.Type, state, []));
-        while (_shapeCount < ShapesMax && _pending.TryDequeue(out (JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors) next))
-            PopulateShape(next.Shape, next.Info, [.. next.Ancestors, next.Info.Type]);
+        while (_shapeCount < ShapesMax && _shapesToPopulate.TryDequeue(out (JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors) pendingShape))
+            PopulateShape(pendingShape.Shape, pendingShape.Info, [.. pendingShape.Ancestors, pendingShape.Info.Type]);
         return schema.ResolveRecursiveShapes();
     }
 
-    private JsonShape CreateShape(Type declared, JsonTypeInfo owner, Type[] ancestors, JsonConverter? converter = null)
+    private JsonShape CreateShape(Type declaredType, JsonTypeInfo declaringTypeInfo, Type[] ancestors, JsonConverter? converter = null)
     {
         _shapeCount++;
-        Type type = Nullable.GetUnderlyingType(declared) ?? declared;
-        JsonShape shape = new() { RejectsNull = type == declared && (type.IsPrimitive || type.IsEnum || type == typeof(decimal)) };
+        Type type = Nullable.GetUnderlyingType(declaredType) ?? declaredType;
+        JsonShape shape = new() { RejectsNull = type == declaredType && (type.IsPrimitive || type.IsEnum || type == typeof(decimal)) };
         if (type.IsEnum)
             shape.Names = Enum.GetNames(type).ToDictionary(static name => name, name => EnumJson(type, name, converter));
-        else if (converter is not null || !owner.Options.TryGetTypeInfo(type, out JsonTypeInfo? info))
+        else if (converter is not null || !declaringTypeInfo.Options.TryGetTypeInfo(type, out JsonTypeInfo? info))
             return shape;
         else if (info.Kind == JsonTypeInfoKind.None)
             shape.Type = type.Namespace == nameof(System) ? type.Name : null;
-        else if (Array.LastIndexOf(ancestors, type) is >= 0 and var level)
-            shape.Up = ancestors.Length - level;
+        else if (Array.LastIndexOf(ancestors, type) is >= 0 and var ancestorIndex)
+            shape.Up = ancestors.Length - ancestorIndex;
         else if (ancestors.Length < DepthMax)
-            _pending.Enqueue((shape, info, ancestors));
+            _shapesToPopulate.Enqueue((shape, info, ancestors));
         return shape;
     }
 
@@ -66,16 +66,17 @@ internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaultVa
             shape.Derived[$"{derived.TypeDiscriminator}"] = CreateShape(derived.DerivedType, info, ancestors);
     }
 
-    private JsonShape DescribeMember(JsonPropertyInfo property, JsonTypeInfo owner, Type[] ancestors)
+    private JsonShape DescribeMember(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, Type[] ancestors)
     {
-        if (!JsonRoundTripValidator.RoundTrips(property, owner))
+        if (!JsonRoundTripValidator.RoundTrips(property, declaringTypeInfo))
             return new JsonShape { IsComputed = true };
-        JsonShape shape = CreateShape(property.PropertyType, owner, ancestors, property.CustomConverter);
+        JsonShape shape = CreateShape(property.PropertyType, declaringTypeInfo, ancestors, property.CustomConverter);
         shape.IsRequired = property.IsRequired;
-        if (defaults.Find(property) is not { } member || ToJson(member.InitialValue, property.PropertyType, property.CustomConverter) is not { } json)
+        if (defaultValueOmitter.Find(property) is not { } member
+            || ToJson(member.InitialValue, property.PropertyType, property.CustomConverter) is not { } json)
             return shape;
         shape.Initial = json.Length <= InitialValueLengthMax ? json : null;
-        shape.Omitted = member.IsOmitted && !defaults.IsDisabled ? json : null;
+        shape.Omitted = member.IsOmitted && !defaultValueOmitter.IsDisabled ? json : null;
         shape.LostInitializer = member.IsResetWhenMissing ? json : null;
         shape.WasOmittedByOptions = member.WasOmittedByOptions;
         return shape;

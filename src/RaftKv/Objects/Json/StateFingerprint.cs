@@ -13,18 +13,18 @@ namespace RaftKv.Objects;
 internal sealed class StateFingerprint
 {
     private readonly Func<object, TypeLayout> _layoutOf;
-    private readonly Dictionary<object, FieldSummary> _nodes = [];
+    private readonly Dictionary<object, FieldSummary> _fieldSummaries = [];
 
     // The objects visited so far. The value is whether any reference to the object lets commands mutate it.
-    private readonly Dictionary<object, bool> _seen = new(ReferenceEqualityComparer.Instance);
+    private readonly Dictionary<object, bool> _mutabilityBySeenObject = new(ReferenceEqualityComparer.Instance);
 
     public StateFingerprint(object state, Func<object, TypeLayout> layoutOf)
     {
         _layoutOf = layoutOf;
-        FieldSummary root = _nodes[typeof(StateFingerprint)] = new FieldSummary(state.GetType().Name, 0);
+        FieldSummary root = _fieldSummaries[typeof(StateFingerprint)] = new FieldSummary(state.GetType().Name, 0);
         Hash = root.HashSum = Visit(state, root, isReadOnlyView: false);
-        _seen.Clear();
-        _seen.TrimExcess();
+        _mutabilityBySeenObject.Clear();
+        _mutabilityBySeenObject.TrimExcess();
     }
 
     public ulong Hash { get; }
@@ -41,22 +41,22 @@ internal sealed class StateFingerprint
     {
         if (Hash == copy.Hash)
             return null;
-        if (JoinMatchingPaths(copy, static (original, other) => original.IsShared && other?.IsShared != true) is { Length: > 0 } shared)
+        if (JoinMatchingPaths(copy, static (original, other) => original.IsShared && other?.IsShared != true) is { Length: > 0 } sharedPaths)
         {
-            return $"A JSON round trip would duplicate an object that is referenced twice, once in {shared}. "
+            return $"A JSON round trip would duplicate an object that is referenced twice, once in {sharedPaths}. "
                 + "Replace one reference with the object's ID, or make the object an immutable record.";
         }
-        foreach ((FieldSummary original, FieldSummary other) in FindDifferingNodes(copy))
+        foreach ((FieldSummary original, FieldSummary other) in FindDifferingFields(copy))
         {
-            if (original.Types.Except(other.Types).FirstOrDefault() is { } lost && other.Types.Except(original.Types).Any())
+            if (original.Types.Except(other.Types).FirstOrDefault() is { } lostType && other.Types.Except(original.Types).Any())
             {
-                return $"{original.Path} holds a {JsonRoundTripValidator.NameOf(lost)}, which JSON would deserialize as a "
+                return $"{original.Path} holds a {JsonRoundTripValidator.NameOf(lostType)}, which JSON would deserialize as a "
                     + $"{JsonRoundTripValidator.NameOf(other.Types.Except(original.Types).First())}. Declare the member with the type that it holds.";
             }
         }
-        FieldSummary deepest = FindDifferingNodes(copy)[^1].Own;
-        return FindLostComparers(copy) ?? $"A JSON round trip would change the value of {deepest.Path}. "
-            + (deepest.Types.Any(JsonRoundTripValidator.IsStack)
+        FieldSummary deepestDifference = FindDifferingFields(copy)[^1].Own;
+        return FindLostComparers(copy) ?? $"A JSON round trip would change the value of {deepestDifference.Path}. "
+            + (deepestDifference.Types.Any(JsonRoundTripValidator.IsStack)
                 ? "JSON reverses a stack: use a List<T>."
                 : "Store the value in a public property with get and set of an ordinary class, and check any converter, setter or "
                     + "initializer that changes it. Mark a cache [JsonIgnore].");
@@ -64,7 +64,7 @@ internal sealed class StateFingerprint
 
     /// <summary>Returns the path of the innermost member in which the two states differ.</summary>
     public string FindDifferingPath(StateFingerprint other) =>
-        FindDifferingNodes(other) is [.., var deepest] ? deepest.Own.Path : _nodes.Values.First().Path;
+        FindDifferingFields(other) is [.., var deepestDifference] ? deepestDifference.Own.Path : _fieldSummaries.Values.First().Path;
 
     private static ulong Mix(ulong hash, ulong value)
     {
@@ -97,32 +97,34 @@ internal sealed class StateFingerprint
     };
 
     // Returns the members that differ, from the outermost to the innermost.
-    private (FieldSummary Own, FieldSummary Other)[] FindDifferingNodes(StateFingerprint copy) =>
+    private (FieldSummary Own, FieldSummary Other)[] FindDifferingFields(StateFingerprint copy) =>
     [
-        .. _nodes.Where(node => copy._nodes.TryGetValue(node.Key, out FieldSummary? other) && other.HashSum != node.Value.HashSum)
-            .Select(node => (Own: node.Value, copy._nodes[node.Key])).OrderBy(static pair => pair.Own.Depth),
+        .. _fieldSummaries.Where(node => copy._fieldSummaries.TryGetValue(node.Key, out FieldSummary? other) && other.HashSum != node.Value.HashSum)
+            .Select(node => (Own: node.Value, copy._fieldSummaries[node.Key])).OrderBy(static pair => pair.Own.Depth),
     ];
 
-    private string JoinMatchingPaths(StateFingerprint copy, Func<FieldSummary, FieldSummary?, bool> predicate) => string.Join(", ", _nodes
-        .Where(node => predicate(node.Value, copy._nodes.GetValueOrDefault(node.Key))).Select(static node => node.Value.Path)
+    private string JoinMatchingPaths(StateFingerprint copy, Func<FieldSummary, FieldSummary?, bool> predicate) => string.Join(", ", _fieldSummaries
+        .Where(node => predicate(node.Value, copy._fieldSummaries.GetValueOrDefault(node.Key))).Select(static node => node.Value.Path)
         .Distinct().Order(StringComparer.Ordinal));
 
-    private ulong Visit(object? value, FieldSummary node, bool isReadOnlyView)
+    private ulong Visit(object? value, FieldSummary summary, bool isReadOnlyView)
     {
         if (value is null)
             return 0;
         if (value is JsonNode or JsonDocument)
             return HashValue(value);
-        TypeLayout layout = node.LastLayout is { } last && last.Type == value.GetType() ? last : node.LastLayout = _layoutOf(value);
+        TypeLayout layout = summary.LastLayout is { } lastLayout && lastLayout.Type == value.GetType()
+            ? lastLayout
+            : summary.LastLayout = _layoutOf(value);
         Type type = isReadOnlyView && layout.IsPlainCollection ? typeof(IEnumerable) : layout.Type;
-        if (type != node.LastType)
-            node.Types.Add(node.LastType = type);
+        if (type != summary.LastType)
+            summary.Types.Add(summary.LastType = type);
         ulong hash = (uint)type.GetHashCode();
         if (layout.IsFrameworkValue || value is string or Enum)
             return Mix(hash, HashValue(value));
         if (layout.HasReferenceIdentity && value is not Array { Length: 0 } && IsSharedMutable(value, !isReadOnlyView))
         {
-            node.IsShared = true;
+            summary.IsShared = true;
             return 1;
         }
         if (value is byte[] or ReadOnlyMemory<byte> or Memory<byte>)
@@ -130,39 +132,39 @@ internal sealed class StateFingerprint
         System.Runtime.CompilerServices.RuntimeHelpers.EnsureSufficientExecutionStack();
         foreach (TypeLayout.FieldAccessor accessor in layout.Fields)
         {
-            ref FieldSummary? existing = ref CollectionsMarshal.GetValueRefOrAddDefault(_nodes, accessor, out _);
-            FieldSummary inner = existing ??= new FieldSummary($"{node.Path}.{accessor.Name}", node.Depth + 1);
-            ulong fieldHash = Visit(accessor.Get(value), inner, accessor.IsReadOnlyView);
-            inner.HashSum += Mix(0, fieldHash);
+            ref FieldSummary? existingSummary = ref CollectionsMarshal.GetValueRefOrAddDefault(_fieldSummaries, accessor, out _);
+            FieldSummary childSummary = existingSummary ??= new FieldSummary($"{summary.Path}.{accessor.Name}", summary.Depth + 1);
+            ulong fieldHash = Visit(accessor.Getter(value), childSummary, accessor.IsReadOnlyView);
+            childSummary.HashSum += Mix(0, fieldHash);
             hash = Mix(hash, fieldHash);
         }
-        return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, node)) : hash;
+        return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, summary)) : hash;
     }
 
-    private ulong VisitItems(IEnumerable items, TypeLayout layout, FieldSummary node)
+    private ulong VisitItems(IEnumerable items, TypeLayout layout, FieldSummary summary)
     {
         ulong hash = 0;
         if (items is IDictionary map)
         {
             for (IDictionaryEnumerator entry = map.GetEnumerator(); entry.MoveNext();)
-                Add(Mix(Visit(entry.Key, node, isReadOnlyView: false), Visit(entry.Value, node, layout.HasReadOnlyItems)));
+                AddItemHash(Mix(Visit(entry.Key, summary, isReadOnlyView: false), Visit(entry.Value, summary, layout.HasReadOnlyItems)));
         }
         else
         {
             foreach (object? item in items)
-                Add(Visit(item, node, layout.HasReadOnlyItems));
+                AddItemHash(Visit(item, summary, layout.HasReadOnlyItems));
         }
         if (layout.ComparerOf(items) is not { } comparer)
             return hash;
-        node.Comparers.Add(comparer);
+        summary.Comparers.Add(comparer);
         return Mix(hash, (uint)comparer.GetHashCode());
 
-        void Add(ulong item) => hash = layout.IsUnordered ? hash + Mix(0, item) : Mix(hash, item);
+        void AddItemHash(ulong itemHash) => hash = layout.IsUnordered ? hash + Mix(0, itemHash) : Mix(hash, itemHash);
     }
 
     private bool IsSharedMutable(object value, bool mayChange)
     {
-        ref bool mayChangeElsewhere = ref CollectionsMarshal.GetValueRefOrAddDefault(_seen, value, out bool wasSeen);
+        ref bool mayChangeElsewhere = ref CollectionsMarshal.GetValueRefOrAddDefault(_mutabilityBySeenObject, value, out bool wasSeen);
         mayChangeElsewhere |= mayChange;
         return wasSeen && mayChangeElsewhere;
     }

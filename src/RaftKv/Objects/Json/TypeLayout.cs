@@ -26,14 +26,14 @@ internal sealed class TypeLayout
     public TypeLayout(object sample, JsonSerializerOptions options)
     {
         Type type = Type = sample.GetType();
-        Type? collection = FindCollectionBaseType(type);
+        Type? collectionBaseType = FindCollectionBaseType(type);
         // .NET types are hashed by value. They may cache computed results in fields, so the fields of equal values could differ.
-        IsFrameworkValue = collection is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
+        IsFrameworkValue = collectionBaseType is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
             && (type.IsValueType || sample.ToString() != type.ToString());
-        FieldInfo[] fields = IsFrameworkValue ? [] : [.. JsonRoundTripValidator.StoredFields(type, collection)];
-        bool isImmutable = collection is null
+        FieldInfo[] fields = IsFrameworkValue ? [] : [.. JsonRoundTripValidator.StoredFields(type, collectionBaseType)];
+        bool isImmutable = collectionBaseType is null
             ? type.IsValueType || IsFrameworkValue || (fields.All(static field => field.IsInitOnly) && HasValueEquality(type))
-            : collection.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen";
+            : collectionBaseType.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen";
         HasReferenceIdentity = !isImmutable || sample is System.Text.Json.Nodes.JsonNode;
         Fields = [.. fields.Select(
             field =>
@@ -43,14 +43,14 @@ internal sealed class TypeLayout
             Fields = [.. Fields, .. info.Properties.Where(
                 property => JsonRoundTripValidator.RoundTrips(property, info) && !Fields.Any(accessor => accessor.Name == NameOf(property)))
                 .Select(property => new FieldAccessor(NameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable)))];
-            HasReferenceIdentity &= fields.Length > 0 || collection is not null || !HasValueEquality(type);
+            HasReferenceIdentity &= fields.Length > 0 || collectionBaseType is not null || !HasValueEquality(type);
         }
-        if (collection is null)
+        if (collectionBaseType is null)
             return;
-        (IsCollection, IsUnordered) = (true, UnorderedCollectionNames.Contains(collection.Name));
-        HasReadOnlyItems = (collection.GetElementType() ?? collection.GenericTypeArguments.LastOrDefault()) is { } item
-            && IsReadOnlyType(item, false);
-        IsPlainCollection = collection == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
+        (IsCollection, IsUnordered) = (true, UnorderedCollectionNames.Contains(collectionBaseType.Name));
+        HasReadOnlyItems = (collectionBaseType.GetElementType() ?? collectionBaseType.GenericTypeArguments.LastOrDefault()) is { } itemType
+            && IsReadOnlyType(itemType, false);
+        IsPlainCollection = collectionBaseType == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
             && type.GetGenericTypeDefinition() is var definition
             && (definition == typeof(List<>) || definition == typeof(ImmutableArray<>) || definition == typeof(ImmutableList<>))));
         _isImmutableArray = type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ImmutableArray<>);
@@ -91,10 +91,10 @@ internal sealed class TypeLayout
     public static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
     /// <summary>Whether the collection is a default <see cref="ImmutableArray{T}"/>, which cannot be enumerated.</summary>
-    public bool IsUninitialized(object collection) => _isImmutableArray && collection.Equals(RuntimeHelpers.GetUninitializedObject(Type));
+    public bool IsUninitialized(object instance) => _isImmutableArray && instance.Equals(RuntimeHelpers.GetUninitializedObject(Type));
 
     /// <summary>Returns a key that is equal for equivalent comparers, or null if the collection has no comparer.</summary>
-    public object? ComparerOf(object collection) => _comparerProperty?.GetValue(collection) switch
+    public object? ComparerOf(object instance) => _comparerProperty?.GetValue(instance) switch
     {
         StringComparer comparer when comparer.Equals(StringComparer.Ordinal) && _comparerProperty.PropertyType == typeof(IEqualityComparer<string>) =>
             EqualityComparer<string>.Default.GetType(),
@@ -104,19 +104,19 @@ internal sealed class TypeLayout
 
     private static bool HasValueEquality(Type type) =>
         type.GetInterfaces().Any(static iface => iface.IsGenericType && iface.GetGenericTypeDefinition() == typeof(IEquatable<>))
-        || type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType is { } declaring && declaring != typeof(object);
+        || type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType is { } declaringType && declaringType != typeof(object);
 
     // Arrays in an immutable record count as read-only, because a `with` expression routinely shares them between copies.
-    private static bool IsReadOnlyType(Type declared, bool isOwnerImmutable) => (declared.IsArray && isOwnerImmutable)
-        || (declared is { IsInterface: true, Namespace: "System.Collections.Generic" }
-            && (declared.Name.StartsWith("IReadOnly", StringComparison.Ordinal) || declared.Name == "IEnumerable`1"));
+    private static bool IsReadOnlyType(Type declaredType, bool isOwnerImmutable) => (declaredType.IsArray && isOwnerImmutable)
+        || (declaredType is { IsInterface: true, Namespace: "System.Collections.Generic" }
+            && (declaredType.Name.StartsWith("IReadOnly", StringComparison.Ordinal) || declaredType.Name == "IEnumerable`1"));
 
     /// <summary>A field.</summary>
-    internal sealed class FieldAccessor(string name, Func<object, object?> get, bool isReadOnlyView)
+    internal sealed class FieldAccessor(string name, Func<object, object?> getter, bool isReadOnlyView)
     {
         public string Name => name;
 
-        public Func<object, object?> Get => get;
+        public Func<object, object?> Getter => getter;
 
         /// <summary>Whether the value cannot be mutated through this field.</summary>
         public bool IsReadOnlyView => isReadOnlyView;

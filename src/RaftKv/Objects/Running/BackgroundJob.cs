@@ -16,7 +16,7 @@ internal sealed class BackgroundJob(ObjectHostServices host, string name, string
 
     public bool IsRunning => _isRunning;
 
-    public bool CanStart => !IsRunning && (_startedAt is not { } started || host.Node.Time.GetElapsedTime(started) >= interval);
+    public bool CanStart => !IsRunning && (_startedAt is not { } startedAt || host.Node.Time.GetElapsedTime(startedAt) >= interval);
 
     /// <summary>Starts the work. A failure is logged, and the caller restarts the work if it is still due.</summary>
     public void Start(Func<Task> work)

@@ -21,15 +21,15 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
 
     private readonly BackgroundJob _recordJob = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
 
-    // The state excludes the commands in both sets. _recordedFailures have a failure record. _failedLocally threw on this replica and have no record
+    // The state excludes the commands in both sets. _recordedFailures have a failure record. _localFailures threw on this replica and have no record
     // yet.
     private readonly HashSet<CommandPosition> _recordedFailures = [];
-    private readonly HashSet<CommandPosition> _failedLocally = [];
+    private readonly HashSet<CommandPosition> _localFailures = [];
     private KeyValue? _lastEntry;
     private long _awaitedRevision;
     private long _lastWriteRevision;
     private PeerReplicaInfo? _priorityRecorder;
-    private int _priorityRecorderMisses;
+    private int _priorityRecorderMissCount;
 
     /// <summary>The revision up to which all outcomes are recorded in the store.</summary>
     public long RecordedRevision { get; private set; }
@@ -41,10 +41,10 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     /// Whether this replica has outcomes to record. It leaves successes to other replicas unless one of its own callers depends on them.
     /// </summary>
     public bool HasWork =>
-        LastRevision > RecordedRevision && (_failedLocally.Count > 0 || _awaitedRevision > RecordedRevision || roster.IsPriorityRecorder);
+        LastRevision > RecordedRevision && (_localFailures.Count > 0 || _awaitedRevision > RecordedRevision || roster.IsPriorityRecorder);
 
     /// <summary>Returns whether all outcomes up to a revision are recorded. If not, the replica records them as soon as it can.</summary>
-    public bool IsRecordedElseRequest(long revision)
+    public bool CheckRecordedOrRequestRecording(long revision)
     {
         _awaitedRevision = Math.Max(_awaitedRevision, revision);
         return revision <= RecordedRevision;
@@ -54,37 +54,37 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     public void Reset(ObjectChangeBatch changes)
     {
         _recordedFailures.Clear();
-        _failedLocally.Clear();
+        _localFailures.Clear();
         (RecordedRevision, _lastEntry, _awaitedRevision, _lastWriteRevision) = (0, null, 0, 0);
-        MergeRecorded(changes, changes.Header?.Revision ?? 0, applied: 0);
+        MergeRecordedOutcomes(changes, changes.Header?.Revision ?? 0, appliedRevision: 0);
     }
 
     /// <summary>Discards the outcomes up to a snapshot's revision, because the snapshot makes them final.</summary>
     public void DiscardUpTo(long revision)
     {
         _recordedFailures.RemoveWhere(position => position.Revision <= revision);
-        _failedLocally.RemoveWhere(position => position.Revision <= revision);
+        _localFailures.RemoveWhere(position => position.Revision <= revision);
         RecordedRevision = Math.Max(RecordedRevision, revision);
     }
 
     /// <summary>Merges the outcomes that were recorded in the store.</summary>
     /// <param name="changes">The changes that the replica is about to apply.</param>
     /// <param name="snapshotRevision">The revision of the snapshot.</param>
-    /// <param name="applied">The revision that the state reflects.</param>
+    /// <param name="appliedRevision">The revision that the state reflects.</param>
     /// <returns>True if a recorded outcome contradicts the local one. The state must then be reloaded.</returns>
-    public bool MergeRecorded(ObjectChangeBatch changes, long snapshotRevision, long applied)
+    public bool MergeRecordedOutcomes(ObjectChangeBatch changes, long snapshotRevision, long appliedRevision)
     {
-        foreach (CommandPosition position in changes.Failures)
+        foreach (CommandPosition position in changes.FailedPositions)
         {
-            if (position.Revision > snapshotRevision && _recordedFailures.Add(position) && !_failedLocally.Remove(position)
-                && position.Revision <= applied)
+            if (position.Revision > snapshotRevision && _recordedFailures.Add(position) && !_localFailures.Remove(position)
+                && position.Revision <= appliedRevision)
             {
                 ObjectLogMessages.Overruled(host.Logger, keys.Name, position.ToString());
                 return true;
             }
         }
         RecordedRevision = Math.Max(snapshotRevision, changes.OutcomeWatermarkRevision ?? RecordedRevision);
-        return _failedLocally.Count > 0 && _failedLocally.Min(static position => position.Revision) <= RecordedRevision;
+        return _localFailures.Count > 0 && _localFailures.Min(static position => position.Revision) <= RecordedRevision;
     }
 
     /// <summary>Called before the replica applies the commands or the migration of an entry.</summary>
@@ -95,46 +95,47 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     /// <summary>Excludes a command of the current entry that threw on this replica and has no failure record.</summary>
     /// <returns>False if the command cannot be excluded, because its caller may have seen it succeed.</returns>
     public bool TryMarkFailedLocally(CommandPosition position) =>
-        position.Revision > RecordedRevision && !keys.SkipsOutcomeRecord(_lastEntry!.Key.Span) && _failedLocally.Add(position);
+        position.Revision > RecordedRevision && !keys.SkipsOutcomeRecord(_lastEntry!.Key.Span) && _localFailures.Add(position);
 
     /// <summary>Records this replica's outcomes, if that is due.</summary>
-    /// <param name="applied">The revision that the state reflects.</param>
+    /// <param name="appliedRevision">The revision that the state reflects.</param>
     /// <param name="checkpointRevision">The revision of the last checkpoint.</param>
-    public void RecordIfDue(long applied, long checkpointRevision)
+    public void RecordIfDue(long appliedRevision, long checkpointRevision)
     {
-        if (!HasWork || !_recordJob.CanStart || applied < Volatile.Read(ref _lastWriteRevision))
+        if (!HasWork || !_recordJob.CanStart || appliedRevision < Volatile.Read(ref _lastWriteRevision))
             return;
         if (roster.FindPriorityRecorder() is var priorityRecorder && priorityRecorder != _priorityRecorder)
-            (_priorityRecorder, _priorityRecorderMisses) = (priorityRecorder, 0);
-        bool defersToOther = _priorityRecorder is not null && _priorityRecorderMisses < PriorityRecorderMissesMax;
+            (_priorityRecorder, _priorityRecorderMissCount) = (priorityRecorder, 0);
+        bool defersToPriorityRecorder = _priorityRecorder is not null && _priorityRecorderMissCount < PriorityRecorderMissesMax;
         // While another replica has a head start, settle only up to the checkpoint. If that replica is stalled, it resumes from the checkpoint, and
         // would stall again on later settled commands.
-        long upTo = defersToOther && checkpointRevision > RecordedRevision ? checkpointRevision : applied;
+        long upToRevision = defersToPriorityRecorder && checkpointRevision > RecordedRevision ? checkpointRevision : appliedRevision;
         List<Operation> puts = [];
         long bytesLeft = host.PayloadBytesMax - (2 * RecordBytesMax);
-        foreach (IGrouping<long, CommandPosition> entry in _failedLocally.GroupBy(static position => position.Revision)
+        foreach (IGrouping<long, CommandPosition> entry in _localFailures.GroupBy(static position => position.Revision)
             .OrderBy(static entry => entry.Key))
         {
             bytesLeft -= RecordBytesMax + (IndexBytesMax * entry.Count());
-            if (entry.Key <= upTo && puts.Count < RecordsPerWrite && (bytesLeft > 0 || puts.Count == 0))
+            if (entry.Key <= upToRevision && puts.Count < RecordsPerWrite && (bytesLeft > 0 || puts.Count == 0))
                 puts.Add(CommandFailureRecord.CreatePut(host, keys, entry.Key, [.. entry.Select(static position => position.Index)]));
             else
-                upTo = Math.Min(upTo, entry.Key - 1);
+                upToRevision = Math.Min(upToRevision, entry.Key - 1);
         }
-        Compare noNewerOutcomes = Compare.ModRevision(keys.OutcomesFrom(RecordedRevision + 1)).Less(applied + 1);
+        Compare noNewerOutcomes = Compare.ModRevision(keys.OutcomesFrom(RecordedRevision + 1)).Less(appliedRevision + 1);
         // Guards against a diverged store. A member that missed a write has different revisions, and would record outcomes for the wrong commands.
         Compare entryMatches = Compare.ModRevision(KeyRange.Single(_lastEntry!.Key)).Equal(LastRevision);
-        Transaction transaction = Transaction.When(entryMatches, noNewerOutcomes).Then([.. puts, CommandOutcomeWatermark.CreatePut(keys, upTo)]);
-        _recordJob.Start(() => RecordAsync(transaction, defersToOther));
+        Transaction transaction = Transaction.When(entryMatches, noNewerOutcomes).Then(
+            [.. puts, CommandOutcomeWatermark.CreatePut(keys, upToRevision)]);
+        _recordJob.Start(() => RecordAsync(transaction, defersToPriorityRecorder));
     }
 
     // The transaction may lose to another replica's. Either way, this replica learns the outcomes by reading the store's changes.
-    private async Task RecordAsync(Transaction transaction, bool defersToOther)
+    private async Task RecordAsync(Transaction transaction, bool defersToPriorityRecorder)
     {
-        if (defersToOther)
+        if (defersToPriorityRecorder)
             await Task.Delay(PriorityRecorderDelay, host.Node.Time).InPlace();
         TransactionResult result = await host.TransactAsync(transaction).InPlace();
-        _priorityRecorderMisses += defersToOther && result.Succeeded ? 1 : 0;
+        _priorityRecorderMissCount += defersToPriorityRecorder && result.Succeeded ? 1 : 0;
         Volatile.Write(ref _lastWriteRevision, result.Revision);
     }
 }

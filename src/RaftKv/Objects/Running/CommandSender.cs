@@ -18,15 +18,15 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
     private const int AttemptsMax = 16;
 
     // Calls beyond these limits are rejected as busy.
-    private const int CallsMax = 65_536;
-    private const long BytesMax = 32 * 1024 * 1024;
+    private const int PendingCallsMax = 65_536;
+    private const long PendingBytesMax = 32 * 1024 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly Queue<PendingObjectCall<TState>> _queued = new();
-    private readonly SortedDictionary<long, SentEntry> _sent = [];
-    private long _lastId = roster.ReplicaId;
+    private readonly Queue<PendingObjectCall<TState>> _queuedCalls = new();
+    private readonly SortedDictionary<long, SentEntry> _sentEntries = [];
+    private long _lastEntryId = roster.ReplicaId;
     private int _callCount;
-    private long _bytes;
+    private long _pendingBytes;
     private SentEntry? _applyingEntry;
     private bool _isSending;
     private bool _isStarted;
@@ -42,10 +42,10 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
         RaftKvException? refusal;
         lock (_lock)
         {
-            refusal = _stopReason ?? (_callCount < CallsMax && _bytes < BytesMax ? null : BusyError());
+            refusal = _stopReason ?? (_callCount < PendingCallsMax && _pendingBytes < PendingBytesMax ? null : BusyError());
             if (refusal is null)
             {
-                _queued.Enqueue(call);
+                _queuedCalls.Enqueue(call);
                 AdjustCounts(call, 1);
             }
         }
@@ -59,14 +59,14 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
     public async Task MigrateAsync(int version)
     {
         PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { MigrationVersion = version };
-        SentEntry sent;
+        SentEntry sentEntry;
         lock (_lock)
         {
             if (_stopReason is not null)
                 throw CopyError(_stopReason, WriteOutcome.NotApplied);
-            sent = _sent[++_lastId] = new SentEntry(_lastId, [AdjustCounts(call, 1)]);
+            sentEntry = _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, [AdjustCounts(call, 1)]);
         }
-        await WriteAsync(sent).InPlace();
+        await WriteAsync(sentEntry).InPlace();
         await call.Task.InPlace();
     }
 
@@ -100,7 +100,7 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
     public List<PendingObjectCall<TState>>? MarkApplying(long? id)
     {
         lock (_lock)
-            return (_applyingEntry = id is null ? null : _sent.GetValueOrDefault(id.Value))?.Calls;
+            return (_applyingEntry = id is null ? null : _sentEntries.GetValueOrDefault(id.Value))?.Calls;
     }
 
     /// <summary>
@@ -110,44 +110,46 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
     {
         lock (_lock)
         {
-            if (!_sent.Remove(id, out SentEntry? sent))
+            if (!_sentEntries.Remove(id, out SentEntry? sentEntry))
                 return null;
-            foreach (PendingObjectCall<TState> call in sent.Calls)
+            foreach (PendingObjectCall<TState> call in sentEntry.Calls)
                 AdjustCounts(call, -1);
-            return sent.Calls;
+            return sentEntry.Calls;
         }
     }
 
     /// <summary>Lists the entries with pending calls, each with its key.</summary>
-    public (long Id, ReadOnlyMemory<byte> Key)[] ListSent()
+    public (long Id, ReadOnlyMemory<byte> Key)[] ListSentEntries()
     {
         lock (_lock)
-            return [.. _sent.Values.Where(static sent => !sent.Key.IsEmpty).Select(static sent => (sent.Id, sent.Key))];
+            return [.. _sentEntries.Values.Where(static sentEntry => !sentEntry.Key.IsEmpty).Select(
+                static sentEntry => (sentEntry.Id, sentEntry.Key))];
     }
 
     /// <summary>Fails the calls that have timed out.</summary>
     /// <param name="createError">Creates the error for calls that were never sent.</param>
     public void FailTimedOutCalls(Func<RaftKvException> createError)
     {
-        List<PendingObjectCall<TState>> unsent = [];
-        long[] unapplied;
-        PendingObjectCall<TState>[] overdue;
+        List<PendingObjectCall<TState>> unsentCalls = [];
+        long[] unappliedEntryIds;
+        PendingObjectCall<TState>[] overdueCalls;
         lock (_lock)
         {
-            while (_queued.TryPeek(out PendingObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
-                unsent.Add(AdjustCounts(_queued.Dequeue(), -1));
+            while (_queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
+                unsentCalls.Add(AdjustCounts(_queuedCalls.Dequeue(), -1));
             _applyingEntry?.WrittenAt = host.Node.Time.GetTimestamp();
             _applyingEntry?.Calls.ForEach(call => call.StartedAt = host.Node.Time.GetTimestamp());
-            overdue = [.. _sent.Values.SelectMany(static sent => sent.Calls).Where(IsOverdue)];
-            unapplied = [.. _sent.Where(sent => sent.Value.WrittenAt is { } writtenAt && HasTimedOut(writtenAt)).Select(static sent => sent.Key)];
+            overdueCalls = [.. _sentEntries.Values.SelectMany(static sentEntry => sentEntry.Calls).Where(IsOverdue)];
+            unappliedEntryIds = [.. _sentEntries.Where(sentEntry => sentEntry.Value.WrittenAt is { } writtenAt && HasTimedOut(writtenAt))
+                .Select(static sentEntry => sentEntry.Key)];
         }
-        unsent.ForEach(call => call.CompleteWith(createError()));
-        foreach (long id in unapplied)
+        unsentCalls.ForEach(call => call.CompleteWith(createError()));
+        foreach (long id in unappliedEntryIds)
         {
             string message = $"The command is stored, but this replica of '{keys.Name}' did not learn in time whether it succeeded.";
-            Fail(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
+            FailEntry(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
-        foreach (PendingObjectCall<TState> call in overdue)
+        foreach (PendingObjectCall<TState> call in overdueCalls)
         {
             string message = $"The deadline passed; the command for '{keys.Name}' may still take effect.";
             call.CompleteWith(new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
@@ -157,19 +159,19 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
     /// <summary>Fails all pending calls, and rejects new ones until <see cref="Resume"/>.</summary>
     public void Stop(RaftKvException reason)
     {
-        List<PendingObjectCall<TState>> unsent = [];
-        long[] sent;
+        List<PendingObjectCall<TState>> unsentCalls = [];
+        long[] sentEntryIds;
         lock (_lock)
         {
             _stopReason = reason;
-            while (_queued.TryDequeue(out PendingObjectCall<TState>? call))
-                unsent.Add(AdjustCounts(call, -1));
-            sent = [.. _sent.Keys];
+            while (_queuedCalls.TryDequeue(out PendingObjectCall<TState>? call))
+                unsentCalls.Add(AdjustCounts(call, -1));
+            sentEntryIds = [.. _sentEntries.Keys];
         }
-        unsent.ForEach(call => call.CompleteWith(CopyError(reason, WriteOutcome.NotApplied)));
+        unsentCalls.ForEach(call => call.CompleteWith(CopyError(reason, WriteOutcome.NotApplied)));
         // The outcome is unknown even for a stored command, because it may still throw or be skipped.
-        foreach (long id in sent)
-            Fail(id, CopyError(reason, WriteOutcome.Unknown));
+        foreach (long id in sentEntryIds)
+            FailEntry(id, CopyError(reason, WriteOutcome.Unknown));
     }
 
     /// <summary>Copies an exception for one caller, so that callers do not share a stack trace.</summary>
@@ -189,66 +191,67 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
 
     private async Task SendAsync()
     {
-        while (TakeNextBatch() is { } sent)
+        while (TakeNextBatch() is { } sentEntry)
         {
-            await WriteAsync(sent).InPlace();
+            await WriteAsync(sentEntry).InPlace();
             // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
             while (HasCalls && host.Node is { Leader: null, Status.StopReason: null })
             {
-                Task leaderWait = await Task.WhenAny(host.Node.WaitForLeaderAsync()).InPlace();
-                if (leaderWait.Exception?.InnerException is not RaftKvException { Error: RaftKvError.NoLeader })
+                Task leaderWaitTask = await Task.WhenAny(host.Node.WaitForLeaderAsync()).InPlace();
+                if (leaderWaitTask.Exception?.InnerException is not RaftKvException { Error: RaftKvError.NoLeader })
                     break;
             }
         }
     }
 
-    private async ValueTask WriteAsync(SentEntry sent)
+    private async ValueTask WriteAsync(SentEntry sentEntry)
     {
         try
         {
-            await AppendAsync(sent).InPlace();
+            await AppendAsync(sentEntry).InPlace();
         }
         catch (RaftKvException unexpected) when (unexpected.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
         {
             // Only a member with a diverged store rejects this write with such an error. The other members may have applied it.
-            Fail(sent.Id, CopyError(unexpected, WriteOutcome.Unknown));
+            FailEntry(sentEntry.Id, CopyError(unexpected, WriteOutcome.Unknown));
         }
         catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
         {
             // Report an unknown outcome: the transaction has run, but its condition may have been false.
-            Fail(sent.Id, CopyError(responseLost, WriteOutcome.Unknown));
+            FailEntry(sentEntry.Id, CopyError(responseLost, WriteOutcome.Unknown));
         }
         catch (Exception failure)
         {
-            Fail(sent.Id, failure);
+            FailEntry(sentEntry.Id, failure);
         }
     }
 
     // The write is conditional on the declarations being unchanged since the commands were checked against them.
-    private async ValueTask AppendAsync(SentEntry sent)
+    private async ValueTask AppendAsync(SentEntry sentEntry)
     {
         // All attempts use one key. If this member's store has diverged, an attempt may fail here although the other members have applied it.
-        byte[] key = keys.EntryKey(host.Signal.Revision, sent.Id);
+        byte[] key = keys.EntryKey(host.Signal.Revision, sentEntry.Id);
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
         {
-            ReplicaRosterView view = roster.Current;
+            ReplicaRosterView view = roster.CurrentView;
             if (view.HasOtherBuilds)
                 await new ReadThreadAwaitable(host.Node, default);
-            if (BuildEntry(sent, view) is not { } entry)
+            if (BuildEntry(sentEntry, view) is not { } entry)
                 return;
             lock (_lock)
-                sent.Key = key;
+                sentEntry.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
             // The snapshot of a checkpoint replaces the commands before it.
-            using SpaceReserveScope? reserve =
-                entry is { IsCheckpoint: true, PreviousCheckpoint: > ObjectLogEntry.HashRequest or ObjectLogEntry.SnapshotRequest }
+            using SpaceReserveScope? reserveScope =
+                entry is { IsCheckpoint: true, PreviousCheckpoint: > ObjectLogEntry.HashRequestMarker or ObjectLogEntry.SnapshotRequestMarker }
                     ? new(SpaceReserveUse.CleanupStep)
                     : null;
             Compare keyIsAbsent = Compare.Version(KeyRange.Single(key)).Equal(0);
-            Transaction guarded = value.Length > host.PayloadBytesMax - ConditionBytesMax
+            Transaction guardedTransaction = value.Length > host.PayloadBytesMax - ConditionBytesMax
                 ? Transaction.When(keyIsAbsent)
-                : Transaction.When(keyIsAbsent, Compare.ModRevision(keys.Declarations).Less(view.Revision + 1));
-            if (!(await host.TransactAsync(guarded.Then(Operation.Put(key, value), Operation.Put(keys.EntryCounterKey.Start, default))).InPlace())
+                : Transaction.When(keyIsAbsent, Compare.ModRevision(keys.DeclarationKeys).Less(view.Revision + 1));
+            if (!(await host.TransactAsync(
+                guardedTransaction.Then(Operation.Put(key, value), Operation.Put(keys.EntryCounterKey.Start, default))).InPlace())
                 .Succeeded)
             {
                 await new ReadThreadAwaitable(host.Node, default);
@@ -256,49 +259,49 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
                 continue;
             }
             lock (_lock)
-                sent.WrittenAt = host.Node.Time.GetTimestamp();
+                sentEntry.WrittenAt = host.Node.Time.GetTimestamp();
             return;
         }
         throw BusyError();
     }
 
     // Fails the calls that a running replica could not read, and builds an entry from the rest. Returns null if no call remains.
-    private ObjectLogEntry? BuildEntry(SentEntry sent, ReplicaRosterView view)
+    private ObjectLogEntry? BuildEntry(SentEntry sentEntry, ReplicaRosterView view)
     {
         PendingObjectCall<TState>[] calls;
         lock (_lock)
-            calls = _sent.ContainsKey(sent.Id) ? [.. sent.Calls] : [];
-        Dictionary<PendingObjectCall<TState>, string> refused = [];
+            calls = _sentEntries.ContainsKey(sentEntry.Id) ? [.. sentEntry.Calls] : [];
+        Dictionary<PendingObjectCall<TState>, string> refusalReasonsByCall = [];
         foreach (PendingObjectCall<TState> call in view.HasOtherBuilds ? calls : [])
         {
             if ((call.Command is { } command
                 ? roster.FindIncompatibility(view, command)
                 : roster.FindIncompatibility(view, call.MigrationVersion)) is { } reason)
-                refused[call] = reason;
+                refusalReasonsByCall[call] = reason;
         }
-        if (refused.Count > 0)
+        if (refusalReasonsByCall.Count > 0)
         {
             lock (_lock)
             {
-                if (!_sent.ContainsKey(sent.Id))
+                if (!_sentEntries.ContainsKey(sentEntry.Id))
                     return null;
-                sent.Calls.RemoveAll(refused.ContainsKey);
-                foreach (PendingObjectCall<TState> call in refused.Keys)
+                sentEntry.Calls.RemoveAll(refusalReasonsByCall.ContainsKey);
+                foreach (PendingObjectCall<TState> call in refusalReasonsByCall.Keys)
                     AdjustCounts(call, -1);
-                if ((calls = [.. sent.Calls]).Length == 0)
-                    _sent.Remove(sent.Id);
+                if ((calls = [.. sentEntry.Calls]).Length == 0)
+                    _sentEntries.Remove(sentEntry.Id);
             }
-            foreach ((PendingObjectCall<TState> call, string reason) in refused)
+            foreach ((PendingObjectCall<TState> call, string reason) in refusalReasonsByCall)
                 call.CompleteWith(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
         }
         return calls switch
         {
             [] => null,
-            [{ Command: null } single] => new ObjectLogEntry
+            [{ Command: null } singleCall] => new ObjectLogEntry
             {
                 Commands = [],
-                PreviousCheckpoint = single.Revision,
-                MigrationVersion = single.MigrationVersion,
+                PreviousCheckpoint = singleCall.Revision,
+                MigrationVersion = singleCall.MigrationVersion,
             },
             _ => new ObjectLogEntry { Commands = Array.ConvertAll(calls, static call => (ReadOnlyMemory<byte>)call.Command) },
         };
@@ -311,24 +314,24 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
         {
             List<PendingObjectCall<TState>> calls = [];
             long bytesLeft = Math.Min(EntryBytesTarget, host.PayloadBytesMax - ConditionBytesMax);
-            while (_isStarted && _queued.TryPeek(out PendingObjectCall<TState>? call))
+            while (_isStarted && _queuedCalls.TryPeek(out PendingObjectCall<TState>? call))
             {
                 if (call.IsCompleted)
                 {
-                    AdjustCounts(_queued.Dequeue(), -1);
+                    AdjustCounts(_queuedCalls.Dequeue(), -1);
                     continue;
                 }
                 bytesLeft -= call.Command is { } command ? command.Length + LengthPrefixBytesMax : int.MaxValue;
                 if (bytesLeft < 0 && calls.Count > 0)
                     break;
-                calls.Add(_queued.Dequeue());
+                calls.Add(_queuedCalls.Dequeue());
             }
             _isSending = calls.Count > 0;
-            return _isSending ? _sent[++_lastId] = new SentEntry(_lastId, calls) : null;
+            return _isSending ? _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, calls) : null;
         }
     }
 
-    private void Fail(long id, Exception failure)
+    private void FailEntry(long id, Exception failure)
     {
         foreach (PendingObjectCall<TState> call in TakeCalls(id) ?? [])
             call.CompleteWith(failure is RaftKvException error ? CopyError(error, error.Outcome) : failure);
@@ -336,11 +339,11 @@ internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLa
 
     private PendingObjectCall<TState> AdjustCounts(PendingObjectCall<TState> call, int sign)
     {
-        (_callCount, _bytes) = (_callCount + sign, _bytes + (sign * (call.Command?.Length ?? 0)));
+        (_callCount, _pendingBytes) = (_callCount + sign, _pendingBytes + (sign * (call.Command?.Length ?? 0)));
         return call;
     }
 
-    private bool HasTimedOut(long since) => host.Node.Time.GetElapsedTime(since) > host.RequestTimeout;
+    private bool HasTimedOut(long startedAt) => host.Node.Time.GetElapsedTime(startedAt) > host.RequestTimeout;
 
     // The margin lets a write that was sent at once report its own failure, whose outcome may be more precise.
     private bool IsOverdue(PendingObjectCall<TState> call) =>

@@ -11,11 +11,11 @@ internal static class ObjectFaultRegistry
     public static void Add(Exception cause, Func<bool> isStillFaulted) => FaultChecksByCause.AddOrUpdate(cause, isStillFaulted);
 
     /// <summary>If an exception comes from a faulted replica, returns a function that tells whether the replica still has a fault.</summary>
-    public static Func<bool>? Find(Exception? thrown)
+    public static Func<bool>? FindFaultCheck(Exception? exception)
     {
-        for (; thrown is not null; thrown = thrown.InnerException)
+        for (; exception is not null; exception = exception.InnerException)
         {
-            if (FaultChecksByCause.TryGetValue(thrown, out Func<bool>? isStillFaulted))
+            if (FaultChecksByCause.TryGetValue(exception, out Func<bool>? isStillFaulted))
                 return isStillFaulted;
         }
         return null;

@@ -14,7 +14,7 @@ internal sealed class ObjectReplica<TState>
     private readonly RebuildableObjectState<TState> _state;
     private readonly ObjectWarningTracker _warnings;
     private readonly CommandOutcomeTracker _outcomes;
-    private readonly ReplicaStallTracker _stall;
+    private readonly ReplicaStallTracker _stallTracker;
 
     // Held while the state is changed or read.
     private readonly Lock _lock = new();
@@ -35,22 +35,22 @@ internal sealed class ObjectReplica<TState>
 
     // The command that is being applied, so that operators can find one that never returns.
     private (ObjectLogEntry? Entry, int Index) _runningCommand;
-    private (string? Position, long Since) _watchedCommand;
+    private (string? Position, long Since) _commandAtLastHangCheck;
 
     public ObjectReplica(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec, Action wake)
     {
         (_host, _keys, _codec) = (scheduler.Host, keys, codec);
-        (int latest, int target) = ReadStateVersions();
+        (int latestVersion, int targetVersion) = ReadStateVersions();
         _reader = new StoredObjectReader(_host.Reader, keys);
         _warnings = new ObjectWarningTracker(_host.Logger, keys.Name);
         _state = new RebuildableObjectState<TState>(
             codec, () => _warnings.ReportDivergence("the same commands produced a different state when they were applied again"));
-        Roster = new ReplicaRoster(scheduler, keys, codec.Schema, codec.SchemaBytes) { LatestVersion = latest };
+        Roster = new ReplicaRoster(scheduler, keys, codec.Schema, codec.SchemaBytes) { LatestVersion = latestVersion };
         Sender = new CommandSender<TState>(_host, keys, Roster);
         Snapshots = new ObjectSnapshotManager<TState>(_host, keys, codec, _state, Roster, Sender, _warnings, wake);
-        Upgrades = new ObjectUpgradeCoordinator<TState>(_host, keys.Name, Roster, Sender, target, wake);
+        Upgrades = new ObjectUpgradeCoordinator<TState>(_host, keys.Name, Roster, Sender, targetVersion, wake);
         _outcomes = new CommandOutcomeTracker(_host, keys, Roster, wake);
-        _stall = new ReplicaStallTracker(_host, keys, Roster);
+        _stallTracker = new ReplicaStallTracker(_host, keys, Roster);
         if (codec.SerializationWarnings is { } serializationWarnings)
         {
             _warnings.Set(ObjectWarningKind.Serialization,
@@ -70,7 +70,7 @@ internal sealed class ObjectReplica<TState>
     public long AppliedRevision { get; private set; }
 
     /// <inheritdoc cref="ReplicatedObject{TState}.Warning"/>
-    public string? Warning => _warnings.MostUrgent;
+    public string? Warning => _warnings.MostUrgentWarning;
 
     /// <summary>Whether no warning rules out a snapshot by this replica. Thread-safe.</summary>
     public bool MaySnapshot => !_warnings.BlocksSnapshots && !_warnings.Has(ObjectWarningKind.HungCommand);
@@ -82,7 +82,7 @@ internal sealed class ObjectReplica<TState>
     public bool IsLoaded => StoreGenerationAtLoad == _host.Signal.StoreGeneration;
 
     /// <summary>Whether the replica is blocked at a command that it cannot apply. Thread-safe.</summary>
-    public bool IsStalled => _stall.IsActive;
+    public bool IsStalled => _stallTracker.IsStalled;
 
     /// <summary>How long <see cref="StartDueWork"/> has nothing to do, unless the object's keys change.</summary>
     public TimeSpan TimeUntilWorkDue => Upgrades.HasWork || _outcomes.HasWork ? TimeSpan.Zero : Snapshots.TimeUntilWorkDue;
@@ -92,9 +92,9 @@ internal sealed class ObjectReplica<TState>
     /// <exception cref="RaftKvException">The store cannot be read now. After any other exception the replica has no state.</exception>
     public bool ApplyStoreChanges()
     {
-        if (_stall.IsActive)
+        if (_stallTracker.IsStalled)
             Upgrades.UpdateDeclarations();
-        if (_stall.CheckStillStalled())
+        if (_stallTracker.CheckStillStalled())
             return false;
         long storeGeneration = _host.Signal.StoreGeneration;
         if (!IsLoaded)
@@ -102,17 +102,18 @@ internal sealed class ObjectReplica<TState>
         ObjectChangeBatch changes = IsLoaded ? _reader.ReadAfter(AppliedRevision, _entryCount) : _reader.ReadAll();
         if (changes.HasDeclarationChanges)
             Roster.Refresh();
-        if (Roster.Current.StoredSchema is var stored && stored != _storedSchema)
+        if (Roster.CurrentView.StoredSchema is var storedSchema && storedSchema != _storedSchema)
         {
-            _codec.UseStoredSchema(stored);
-            _storedSchema = stored;
+            _codec.UseStoredSchema(storedSchema);
+            _storedSchema = storedSchema;
         }
         bool isOutdated = !changes.IsFullLoad
-            && (MustReload(changes) || _outcomes.MergeRecorded(changes, Snapshots.Header?.Revision ?? 0, AppliedRevision));
+            && (MustReload(changes) || _outcomes.MergeRecordedOutcomes(changes, Snapshots.Header?.Revision ?? 0, AppliedRevision));
         bool hasChanged = !isOutdated && Apply(changes, storeGeneration);
         if (changes.IsFullLoad)
             SnapshottedCallCompleter.Complete(_host, _keys, Sender, changes);
-        if (isOutdated || _stall.IsActive || (IsLoaded && changes is { IsFullLoad: false, Header: { } header } && Snapshots.OnStored(header)))
+        if (isOutdated || _stallTracker.IsStalled
+            || (IsLoaded && changes is { IsFullLoad: false, Header: { } header } && Snapshots.OnSnapshotStored(header)))
         {
             Unload();
             return ApplyStoreChanges();
@@ -120,14 +121,14 @@ internal sealed class ObjectReplica<TState>
         if (IsLoaded && changes.Header is { } snapshot)
         {
             _outcomes.DiscardUpTo(snapshot.Revision);
-            FinishDeferred();
+            RunDeferredCompletions();
         }
-        Roster.StalledAtRevision = Snapshots.ReplayVerification.AwaitedRevision;
+        Roster.StalledAtRevision = Snapshots.ReplayVerifier.AwaitedRevision;
         return hasChanged;
     }
 
     /// <summary>Retries the command at which the replica is stalled.</summary>
-    public void Retry() => _stall.End();
+    public void RetryStalledCommand() => _stallTracker.End();
 
     /// <summary>Advances to a revision up to which the object's keys have not changed.</summary>
     public void SkipTo(long revision) => AppliedRevision = Math.Max(AppliedRevision, revision);
@@ -145,18 +146,18 @@ internal sealed class ObjectReplica<TState>
     /// <summary>Whether a linearizable query must wait, because it saw a command whose outcome is not recorded yet.</summary>
     public bool MustDefer(PendingObjectCall<TState> query) =>
         query is { Revision: > 0, ObservedState: var (loadCount, revision) } && loadCount == _loadCount && !_isLoadedReadOnly
-            && !_outcomes.IsRecordedElseRequest(revision);
+            && !_outcomes.CheckRecordedOrRequestRecording(revision);
 
     /// <summary>Warns if a command has not returned within the request timeout. Runs on the timer's thread.</summary>
     public void WarnIfCommandHangs()
     {
         string? position = RunningCommandPosition();
-        if (position != _watchedCommand.Position)
+        if (position != _commandAtLastHangCheck.Position)
         {
-            _watchedCommand = (position, _host.Node.Time.GetTimestamp());
+            _commandAtLastHangCheck = (position, _host.Node.Time.GetTimestamp());
             _warnings.Set(ObjectWarningKind.HungCommand, null);
         }
-        else if (position is not null && _host.Node.Time.GetElapsedTime(_watchedCommand.Since) >= _host.RequestTimeout)
+        else if (position is not null && _host.Node.Time.GetElapsedTime(_commandAtLastHangCheck.Since) >= _host.RequestTimeout)
         {
             _warnings.Set(
                 ObjectWarningKind.HungCommand, $"The command at {position} of the object '{_keys.Name}' has not returned, so all calls to the object "
@@ -182,9 +183,9 @@ internal sealed class ObjectReplica<TState>
                 query.Run(_state.Value, command: null);
             }
         }
-        catch (Exception thrown)
+        catch (Exception exception)
         {
-            query.Failure = thrown;
+            query.Failure = exception;
         }
         finally
         {
@@ -207,18 +208,20 @@ internal sealed class ObjectReplica<TState>
     }
 
     /// <summary>Returns diagnostic data. It can be called from any thread, so the data may be slightly stale.</summary>
-    /// <param name="stored">The header of the stored snapshot, which is reported if the replica could not load it.</param>
-    public ObjectFacts Describe(SnapshotHeader? stored)
+    /// <param name="storedHeader">The header of the stored snapshot, which is reported if the replica could not load it.</param>
+    public ObjectFacts Describe(SnapshotHeader? storedHeader)
     {
-        SnapshotHeader? header = Snapshots.Header ?? stored;
+        SnapshotHeader? header = Snapshots.Header ?? storedHeader;
         return new ObjectFacts
         {
             Name = _keys.Name,
-            Version = Math.Max(_version, stored?.Version ?? 0),
+            Version = Math.Max(_version, storedHeader?.Version ?? 0),
             LatestVersion = Roster.LatestVersion,
             SnapshotBytes = header?.Length ?? 0,
             SnapshotRevision = header?.Revision ?? 0,
-            SnapshotAgeSeconds = Snapshots.StoredAt is { } storedAt ? Math.Round(_host.Node.Time.GetElapsedTime(storedAt).TotalSeconds) : null,
+            SnapshotAgeSeconds = Snapshots.SnapshotStoredAt is { } storedAt
+                ? Math.Round(_host.Node.Time.GetElapsedTime(storedAt).TotalSeconds)
+                : null,
             Entries = Math.Max(0, _entryCount - (header?.EntryCount ?? 0)),
             Applying = RunningCommandPosition(),
             Warning = Warning,
@@ -227,17 +230,18 @@ internal sealed class ObjectReplica<TState>
 
     private static (int Latest, int Target) ReadStateVersions()
     {
-        if (!typeof(TState).IsAssignableTo(typeof(IVersionedState)) || new TState() is not IVersionedState initial)
+        if (!typeof(TState).IsAssignableTo(typeof(IVersionedState)) || new TState() is not IVersionedState initialState)
             return (0, 0);
-        string type = typeof(TState).Name;
-        if (initial.Version != 0)
+        string stateTypeName = typeof(TState).Name;
+        if (initialState.Version != 0)
         {
             throw new ArgumentException(
-                $"{type}.Version starts at {initial.Version}. Remove its initializer, or stored states would skip migrations.");
+                $"{stateTypeName}.Version starts at {initialState.Version}. Remove its initializer, or stored states would skip migrations.");
         }
-        return initial.TargetVersion >= 0 && initial.TargetVersion <= initial.LatestVersion
-            ? (initial.LatestVersion, initial.TargetVersion)
-            : throw new ArgumentException($"{type}.TargetVersion is {initial.TargetVersion}. Use 0 to LatestVersion ({initial.LatestVersion}).");
+        return initialState.TargetVersion >= 0 && initialState.TargetVersion <= initialState.LatestVersion
+            ? (initialState.LatestVersion, initialState.TargetVersion)
+            : throw new ArgumentException(
+                $"{stateTypeName}.TargetVersion is {initialState.TargetVersion}. Use 0 to LatestVersion ({initialState.LatestVersion}).");
     }
 
     private string? RunningCommandPosition() =>
@@ -247,22 +251,22 @@ internal sealed class ObjectReplica<TState>
     {
         lock (_lock)
         {
-            Exception? thrown = _state.Apply((default, version), null, null, isDryRun: true);
+            Exception? exception = _state.Apply((default, version), null, null, isDryRun: true);
             _ = _state.Value;
-            if (thrown is not null)
-                WarnMigrationFailed(version, thrown);
-            return thrown is null;
+            if (exception is not null)
+                WarnMigrationFailed(version, exception);
+            return exception is null;
         }
     }
 
-    private void WarnMigrationFailed(int version, Exception thrown) => _warnings.Set(
+    private void WarnMigrationFailed(int version, Exception exception) => _warnings.Set(
         ObjectWarningKind.Migration,
-        $"The migration of the object '{_keys.Name}' to version {version} threw {thrown.GetType().Name}, so the state keeps its version. Fix "
+        $"The migration of the object '{_keys.Name}' to version {version} threw {exception.GetType().Name}, so the state keeps its version. Fix "
         + $"{typeof(TState).Name}.MigrateTo and deploy again.",
-        thrown);
+        exception);
 
     private bool MustReload(ObjectChangeBatch changes) => _isLoadedReadOnly
-        ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], Failures: [], OutcomeWatermarkRevision: null, Header: null }
+        ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], FailedPositions: [], OutcomeWatermarkRevision: null, Header: null }
         : _outcomes.HasWork && _host.Proposer.RefusesPuts;
 
     private bool Apply(ObjectChangeBatch changes, long storeGeneration)
@@ -273,12 +277,12 @@ internal sealed class ObjectReplica<TState>
             lock (_lock)
             {
                 Volatile.Write(ref _storeGenerationAtLoad, -1);
-                int count = changes.IsFullLoad ? Load(changes) : changes.Entries.Count;
-                for (int i = 0; i < count && !_stall.IsActive; i++)
+                int applicableEntryCount = changes.IsFullLoad ? Load(changes) : changes.Entries.Count;
+                for (int i = 0; i < applicableEntryCount && !_stallTracker.IsStalled; i++)
                     hasChanged |= Apply(changes.Entries[i], changes.IsFullLoad);
-                if (_stall.IsActive)
+                if (_stallTracker.IsStalled)
                     return false;
-                _entryCount += changes.Entries.Count - count;
+                _entryCount += changes.Entries.Count - applicableEntryCount;
                 (AppliedRevision, _version) = (changes.Revision, _state.Version);
                 Volatile.Write(ref _storeGenerationAtLoad, storeGeneration);
             }
@@ -287,18 +291,19 @@ internal sealed class ObjectReplica<TState>
         {
             _runningCommand = default;
             Sender.MarkApplying(null);
-            FinishDeferred();
+            RunDeferredCompletions();
         }
         return hasChanged;
     }
 
-    private void FinishDeferred()
+    private void RunDeferredCompletions()
     {
-        while (_deferredCompletions.TryPeek(out (long Revision, long Id, Action<long> Finish) next) && _outcomes.IsRecordedElseRequest(next.Revision))
+        while (_deferredCompletions.TryPeek(out (long Revision, long Id, Action<long> Finish) nextCompletion)
+            && _outcomes.CheckRecordedOrRequestRecording(nextCompletion.Revision))
         {
             _deferredCompletions.Dequeue();
-            if (Sender.TakeCalls(next.Id) is not null)
-                next.Finish(AppliedRevision);
+            if (Sender.TakeCalls(nextCompletion.Id) is not null)
+                nextCompletion.Finish(AppliedRevision);
         }
     }
 
@@ -310,17 +315,18 @@ internal sealed class ObjectReplica<TState>
         _state.Load(changes.State);
         _outcomes.Reset(changes);
         _isLoadedReadOnly = _host.Proposer.RefusesPuts;
-        int count = changes.Entries.Count;
+        int applicableEntryCount = changes.Entries.Count;
         // While frozen, drop the unsettled entries at the end. Keep entries of earlier releases, which may have been acknowledged without a record.
-        while (_isLoadedReadOnly && count > 0 && changes.Entries[count - 1].StoredPair is { } last && last.ModRevision > _outcomes.RecordedRevision
-            && _keys.AwaitsOutcome(last.Key.Span))
+        while (_isLoadedReadOnly && applicableEntryCount > 0 && changes.Entries[applicableEntryCount - 1].StoredPair is { } lastPair
+            && lastPair.ModRevision > _outcomes.RecordedRevision
+            && _keys.AwaitsOutcome(lastPair.Key.Span))
         {
-            count--;
+            applicableEntryCount--;
         }
         _entryCount = changes.Header?.EntryCount ?? 0;
         _loadCount++;
         Snapshots.OnLoaded(changes.Header);
-        return count;
+        return applicableEntryCount;
     }
 
     private void RequireVersion(int version)
@@ -337,9 +343,11 @@ internal sealed class ObjectReplica<TState>
         _entryCount++;
         long id = _keys.ParseEntryId(entry.StoredPair!.Key.Span);
         List<PendingObjectCall<TState>>? calls = Sender.MarkApplying(id);
-        Action<long>? finish = entry.IsCheckpoint ? Snapshots.Apply(entry, _entryCount, calls?[0], isLoading) : ApplyCommands(entry, calls);
-        if (finish is not null && !_stall.IsActive)
-            _deferredCompletions.Enqueue((_outcomes.LastRevision, id, finish));
+        Action<long>? completionCallback = entry.IsCheckpoint
+            ? Snapshots.Apply(entry, _entryCount, calls?[0], isLoading)
+            : ApplyCommands(entry, calls);
+        if (completionCallback is not null && !_stallTracker.IsStalled)
+            _deferredCompletions.Enqueue((_outcomes.LastRevision, id, completionCallback));
         return !entry.IsCheckpoint;
     }
 
@@ -347,7 +355,7 @@ internal sealed class ObjectReplica<TState>
     private Action<long>? ApplyCommands(ObjectLogEntry entry, List<PendingObjectCall<TState>>? calls)
     {
         _outcomes.BeginEntry(entry.StoredPair!);
-        for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stall.IsActive; i++)
+        for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stallTracker.IsStalled; i++)
             Apply(entry, i, calls?[i]);
         Snapshots.OnCommands(entry.StoredPair!, isLocal: calls is not null);
         return calls is null ? null : _ => calls.ForEach(static call => call.Complete());
@@ -362,25 +370,25 @@ internal sealed class ObjectReplica<TState>
             return;
         _runningCommand = (entry, index);
         RequireVersion(entry.MigrationVersion);
-        bool migrates = entry.MigrationVersion > 0 && entry.MigrationVersion > _state.Version;
-        Exception? thrown = migrates ? _state.Apply((default, entry.MigrationVersion), null, null, isDryRun: hasFailed) : null;
+        bool needsMigration = entry.MigrationVersion > 0 && entry.MigrationVersion > _state.Version;
+        Exception? exception = needsMigration ? _state.Apply((default, entry.MigrationVersion), null, null, isDryRun: hasFailed) : null;
         if (entry.MigrationVersion == 0 && ReadCommandOrStall(entry, index, call) is { } command)
-            thrown = _state.Apply((entry.Commands[index], 0), command, call, isDryRun: hasFailed);
-        call?.Failure = thrown ?? (hasFailed ? SnapshottedCallCompleter.RecordedAsFailedError(position) : null);
-        if (thrown is null)
+            exception = _state.Apply((entry.Commands[index], 0), command, call, isDryRun: hasFailed);
+        call?.Failure = exception ?? (hasFailed ? SnapshottedCallCompleter.RecordedAsFailedError(position) : null);
+        if (exception is null)
         {
-            if (migrates && !hasFailed)
+            if (needsMigration && !hasFailed)
                 ObjectLogMessages.Migrated(_host.Logger, _keys.Name, entry.MigrationVersion);
             return;
         }
         Snapshots.OnRollback(_state.PendingReplayBytes);
-        if (migrates)
+        if (needsMigration)
         {
             Upgrades.OnMigrationFailed();
-            WarnMigrationFailed(entry.MigrationVersion, thrown);
+            WarnMigrationFailed(entry.MigrationVersion, exception);
         }
         if (!hasFailed && !_outcomes.TryMarkFailedLocally(position))
-            Stall(entry, index, thrown);
+            Stall(entry, index, exception);
     }
 
     // Returns null, and stalls the replica, if the command cannot be deserialized.
@@ -394,21 +402,21 @@ internal sealed class ObjectReplica<TState>
         }
         catch (InvalidDataException unreadable)
         {
-            _stall.Begin(entry.StoredPair!, index, unreadable);
+            _stallTracker.Begin(entry.StoredPair!, index, unreadable);
             return null;
         }
     }
 
-    private void Stall(ObjectLogEntry entry, int index, Exception thrown)
+    private void Stall(ObjectLogEntry entry, int index, Exception exception)
     {
         CommandPosition position = new(entry.StoredPair!.ModRevision, index);
         InvalidOperationException fault = new(
             $"The {(entry.MigrationVersion > 0 ? "migration" : _codec.GetCommandName(entry.Commands[index].Span))} at {position} throws "
-            + $"{thrown.GetType().Name} on this replica, but its caller may have seen it succeed. "
-            + (thrown is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which the command succeeds")
+            + $"{exception.GetType().Name} on this replica, but its caller may have seen it succeed. "
+            + (exception is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which the command succeeds")
             + $". If there is no such build, or to discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
-            thrown);
+            exception);
         Roster.IsPriorityRecorder |= position.Revision <= _outcomes.RecordedRevision;
-        _stall.Begin(entry.StoredPair, index, fault);
+        _stallTracker.Begin(entry.StoredPair, index, fault);
     }
 }

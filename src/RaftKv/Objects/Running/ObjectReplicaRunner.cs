@@ -14,7 +14,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     private const string SuspendEnvironmentVariable = "RAFTKV_SUSPEND_OBJECTS";
 
     private const int IdleTicksMin = 2;
-    private const int MemoryRetryTicks = 30;
+    private const int OutOfMemoryRetryTicks = 30;
 
     // How long a query waits for the state's lock on the caller's thread before it is queued.
     private static readonly TimeSpan CallerLockTimeout = TimeSpan.FromMilliseconds(1);
@@ -26,12 +26,12 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     private readonly StoredObjectReader _reader;
     private readonly BackgroundJob _deleteDeclarationJob;
     private readonly string _name;
-    private readonly Action _step;
+    private readonly Action _stepAction;
     private readonly Lock _lock = new();
 
     // The queued queries. None stays beyond its deadline.
-    private readonly List<PendingObjectCall<TState>> _queries = [];
-    private volatile TaskCompletionSource _nextChange;
+    private readonly List<PendingObjectCall<TState>> _pendingQueries = [];
+    private volatile TaskCompletionSource _nextChangeSignal;
     private bool _isOpen;
     private bool _isRunning;
     private bool _hasWork;
@@ -43,11 +43,11 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     private long _storeGenerationAtFault;
 
     // The store's position at the last load attempt, used to decide whether a retry can succeed.
-    private (long Revision, (long, long, long) Landmark, long Tick) _lastLoadAttempt;
+    private (long Revision, (long, long, long) RecoveryKeyRevisions, long Tick) _lastLoadAttempt;
     private long _lastRetryCheckTick;
     private volatile SnapshotHeader? _storedHeader;
 
-    private long _tick;
+    private long _currentTick;
     private long _lastBusyTick;
 
     // The tick at which a parked replica has work again; 0 while it is not parked.
@@ -55,9 +55,9 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     public ObjectReplicaRunner(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec)
     {
-        (_scheduler, _host, _keys, _codec, _name, _step) = (scheduler, scheduler.Host, keys, codec, keys.Name, Step);
+        (_scheduler, _host, _keys, _codec, _name, _stepAction) = (scheduler, scheduler.Host, keys, codec, keys.Name, Step);
         _reader = new StoredObjectReader(_host.Reader, keys);
-        _nextChange = new TaskCompletionSource(_host.WaiterOptions);
+        _nextChangeSignal = new TaskCompletionSource(_host.WaiterTaskOptions);
         _deleteDeclarationJob = new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
         Replica = new ObjectReplica<TState>(scheduler, keys, codec, Wake);
         scheduler.Add(this);
@@ -78,7 +78,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     public RaftKvException? Fault => Volatile.Read(ref _storeGenerationAtFault) == _host.Signal.StoreGeneration ? _fault : null;
 
     /// <summary>Completes when the state may have changed, or the replica has stopped.</summary>
-    public Task NextChange => _nextChange.Task;
+    public Task NextChangeTask => _nextChangeSignal.Task;
 
     /// <summary>
     /// Runs a serializable query immediately if the state is available. Otherwise queues the query until the replica reaches its revision.
@@ -103,7 +103,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         (ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec) = (_scheduler, _keys, _codec);
         if (needsSnapshot)
         {
-            scheduler.OnDisposed(
+            scheduler.OnObjectDisposed(
                 _name, token => SnapshotBeforeStopAsync(scheduler.Host, keys, () => new ObjectReplicaRunner<TState>(scheduler, keys, codec), token));
         }
     }
@@ -111,7 +111,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     // Runs on the timer's thread, so that calls time out even while an Apply hangs.
     public void Tick(long tick)
     {
-        Volatile.Write(ref _tick, tick);
+        Volatile.Write(ref _currentTick, tick);
         if (tick < Volatile.Read(ref _parkedUntilTick) && !Sender.HasCalls && !Replica.Roster.NeedsProbe)
             return;
         Replica.WarnIfCommandHangs();
@@ -131,7 +131,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     public Task<SerializedState> ReadJsonAsync(CancellationToken cancellationToken)
     {
         PendingObjectCall<TState, SerializedState> call = new(
-            null, (_, state) => SerializedState.Write(json => _codec.WriteJson(state, json)), _host.WaiterOptions)
+            null, (_, state) => SerializedState.Write(json => _codec.WriteJson(state, json)), _host.WaiterTaskOptions)
         {
             Revision = Math.Max(1, _host.Signal.Revision),
         };
@@ -161,7 +161,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     private void Enqueue(PendingObjectCall<TState> query)
     {
         lock (_lock)
-            _queries.Add(query);
+            _pendingQueries.Add(query);
         if (_closeReason is { } reason)
             FailQueries(reason, static _ => true);
         Wake();
@@ -194,7 +194,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
                 return;
             (_isRunning, _hasWork) = (true, false);
         }
-        _host.Node.ContinueRead(_step);
+        _host.Node.ContinueRead(_stepAction);
     }
 
     // Each step is queued separately, so that other reads are not starved.
@@ -208,7 +208,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
             if (Fault is { } fault && !IsRetryDue(fault))
                 FailQueries(fault, static _ => true);
             else if (_closeReason is null)
-                isBehind = Advance();
+                isBehind = ApplyChangesAndServeQueries();
         }
         catch (RaftKvException unreadable)
         {
@@ -230,15 +230,15 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
             Wake();
     }
 
-    private bool Advance()
+    private bool ApplyChangesAndServeQueries()
     {
         _fault = Fault;
         Volatile.Write(ref _storeGenerationAtFault, _host.Signal.StoreGeneration);
-        if (_fault is { } fault && IsMemoryRetryDue(fault))
-            Replica.Retry();
+        if (_fault is { } fault && IsOutOfMemoryRetryDue(fault))
+            Replica.RetryStalledCommand();
         if (!Replica.IsLoaded && !Replica.IsStalled)
         {
-            _lastLoadAttempt = (_host.Signal.Revision, _reader.ReadRecoveryKeyRevisions(), Volatile.Read(ref _tick));
+            _lastLoadAttempt = (_host.Signal.Revision, _reader.ReadRecoveryKeyRevisions(), Volatile.Read(ref _currentTick));
             _storedHeader = _reader.ReadHeader();
             if (Environment.GetEnvironmentVariable(SuspendEnvironmentVariable)?.Split(',').Contains(_name) == true)
                 throw new NotSupportedException($"The object is suspended by {SuspendEnvironmentVariable}. Restart without that variable to run it.");
@@ -261,13 +261,13 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         Replica.StartDueWork();
         StartSender();
         long servedRevision = Replica.Upgrades.IsReadyToServe ? Replica.AppliedRevision : 0;
-        List<PendingObjectCall<TState>> ready = TakeQueries(query => query.Revision <= servedRevision && !Replica.MustDefer(query));
-        foreach (PendingObjectCall<TState> query in ready)
+        List<PendingObjectCall<TState>> readyQueries = TakeQueries(query => query.Revision <= servedRevision && !Replica.MustDefer(query));
+        foreach (PendingObjectCall<TState> query in readyQueries)
         {
             if (!query.IsCompleted && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
                 Enqueue(query);
         }
-        ParkIfIdle(isBusy: hasChanged || ready.Count > 0);
+        ParkIfIdle(isBusy: hasChanged || readyQueries.Count > 0);
         return Replica.AppliedRevision < _host.Signal.Revision;
     }
 
@@ -290,7 +290,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     private void ParkIfIdle(bool isBusy)
     {
-        long tick = Volatile.Read(ref _tick);
+        long tick = Volatile.Read(ref _currentTick);
         if (isBusy || Sender.HasCalls || _lastBusyTick == 0)
             _lastBusyTick = tick;
         if (tick - _lastBusyTick < IdleTicksMin || Replica.AppliedRevision < _host.Signal.Revision)
@@ -298,7 +298,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         long idleTicks = (long)Math.Min(Replica.TimeUntilWorkDue.TotalSeconds, int.MaxValue);
         lock (_lock)
         {
-            if (idleTicks < IdleTicksMin || _queries.Count > 0 || _hasWork)
+            if (idleTicks < IdleTicksMin || _pendingQueries.Count > 0 || _hasWork)
                 return;
         }
         Volatile.Write(ref _parkedUntilTick, tick + idleTicks);
@@ -308,17 +308,17 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     // A snapshot, a skipped command, repaired keys or freed memory can resolve a fault. Checks for that at most once a second.
     private bool IsRetryDue(RaftKvException fault)
     {
-        long tick = Volatile.Read(ref _tick);
+        long tick = Volatile.Read(ref _currentTick);
         if (Interlocked.Exchange(ref _lastRetryCheckTick, tick) == tick)
             return false;
-        return Replica.IsStalled || IsMemoryRetryDue(fault)
+        return Replica.IsStalled || IsOutOfMemoryRetryDue(fault)
             || (_lastLoadAttempt.Revision != _host.Signal.Revision
                 && (fault.InnerException is InvalidDataException { InnerException: null }
-                    || _lastLoadAttempt.Landmark != _reader.ReadRecoveryKeyRevisions()));
+                    || _lastLoadAttempt.RecoveryKeyRevisions != _reader.ReadRecoveryKeyRevisions()));
     }
 
-    private bool IsMemoryRetryDue(RaftKvException fault) =>
-        fault.GetBaseException() is OutOfMemoryException && Volatile.Read(ref _tick) - _lastLoadAttempt.Tick >= MemoryRetryTicks;
+    private bool IsOutOfMemoryRetryDue(RaftKvException fault) =>
+        fault.GetBaseException() is OutOfMemoryException && Volatile.Read(ref _currentTick) - _lastLoadAttempt.Tick >= OutOfMemoryRetryTicks;
 
     private void EnterFaultedState(Exception cause)
     {
@@ -360,8 +360,8 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         NotifyChange();
     }
 
-    private RaftKvException TimeoutError() => _host.Node.Status.StopReason is { } notOpen
-        ? CommandSender<TState>.CopyError(notOpen, WriteOutcome.NotApplied)
+    private RaftKvException TimeoutError() => _host.Node.Status.StopReason is { } stopReason
+        ? CommandSender<TState>.CopyError(stopReason, WriteOutcome.NotApplied)
         : new RaftKvException($"The deadline passed while the object '{_name}' waited for a leader or for earlier commands.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Timeout,
@@ -375,21 +375,21 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     private List<PendingObjectCall<TState>> TakeQueries(Predicate<PendingObjectCall<TState>> predicate)
     {
-        List<PendingObjectCall<TState>> taken = [];
+        List<PendingObjectCall<TState>> takenQueries = [];
         lock (_lock)
         {
             int keptCount = 0;
-            for (int i = 0; i < _queries.Count; i++)
+            for (int i = 0; i < _pendingQueries.Count; i++)
             {
-                if (predicate(_queries[i]))
-                    taken.Add(_queries[i]);
+                if (predicate(_pendingQueries[i]))
+                    takenQueries.Add(_pendingQueries[i]);
                 else
-                    _queries[keptCount++] = _queries[i];
+                    _pendingQueries[keptCount++] = _pendingQueries[i];
             }
-            _queries.RemoveRange(keptCount, _queries.Count - keptCount);
+            _pendingQueries.RemoveRange(keptCount, _pendingQueries.Count - keptCount);
         }
-        return taken;
+        return takenQueries;
     }
 
-    private void NotifyChange() => Interlocked.Exchange(ref _nextChange, new TaskCompletionSource(_host.WaiterOptions)).SetResult();
+    private void NotifyChange() => Interlocked.Exchange(ref _nextChangeSignal, new TaskCompletionSource(_host.WaiterTaskOptions)).SetResult();
 }

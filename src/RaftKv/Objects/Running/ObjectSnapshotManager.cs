@@ -16,7 +16,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     private readonly StoredObjectReader _reader = new(host.Reader, keys);
     private readonly SnapshotWriter _writer = new(host, keys);
     private readonly SnapshotSchedule _schedule = new(host.Node.Time, host.RequestTimeout);
-    private readonly BackgroundJob _storeJob = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
+    private readonly BackgroundJob _storeSnapshotJob = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
     private readonly BackgroundJob _compareJob = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
     private readonly ReplicaStateHashComparer _hashComparer = new(host.Node.Time);
     private readonly SnapshotReplicaSelector _replicaSelector = new(host, roster);
@@ -40,7 +40,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     // When the last check for chunks of failed snapshots ran, and the revision of the newest such chunk then. Null if no check is pending.
     private (long Since, long Newest)? _orphanChunkCheck;
 
-    public StartupReplayVerifier ReplayVerification { get; } = new(host, roster);
+    public StartupReplayVerifier ReplayVerifier { get; } = new(host, roster);
 
     /// <summary>The newest snapshot that this replica has seen.</summary>
     public SnapshotHeader? Header { get; private set; }
@@ -49,21 +49,22 @@ internal sealed class ObjectSnapshotManager<TState>(
     public long LastCheckpointRevision { get; private set; }
 
     /// <summary>When this replica saw the newest snapshot being stored. Null if it has only loaded snapshots.</summary>
-    public long? StoredAt { get; private set; }
+    public long? SnapshotStoredAt { get; private set; }
 
     /// <summary>How long <see cref="StartDueWork"/> has nothing to do, unless the object's keys change.</summary>
-    public TimeSpan TimeUntilWorkDue => _storeJob.IsRunning || _deleteJob.IsRunning || _schedule.HasPendingTruncations || !_delegatedCalls.IsEmpty
+    public TimeSpan TimeUntilWorkDue => _storeSnapshotJob.IsRunning || _deleteJob.IsRunning || _schedule.HasPendingTruncations
+        || !_delegatedCalls.IsEmpty
         || _orphanChunkCheck is not null
         ? TimeSpan.Zero
         : TimeSpan.FromTicks(Math.Min(_schedule.TimeUntilSnapshot(isLeader: true).Ticks, TimeUntilComparison.Ticks));
 
     // A comparison is useful only if there are other replicas, and this one can store the resulting snapshot.
     private TimeSpan TimeUntilComparison =>
-        roster.Current.Others.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _hashComparer.TimeUntilDue;
+        roster.CurrentView.Peers.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _hashComparer.TimeUntilDue;
 
     // Whether any replica is likely to be able to store this state.
     private bool CanStoreSnapshot => !warnings.Has(ObjectWarningKind.Serialization) && host.FreeBytes > (Header?.Length ?? 0)
-        && (state.UnknownPropertyPaths.Count == 0 || roster.Current.Others.Any(static other => other.ExtraPropertyPath is not null));
+        && (state.UnknownPropertyPaths.Count == 0 || roster.CurrentView.Peers.Any(static peer => peer.ExtraPropertyPath is not null));
 
     // Whether a checkpoint has produced no snapshot for a long time. The preferred replica may be unable to store one.
     private bool HasFailedCheckpoint =>
@@ -77,9 +78,11 @@ internal sealed class ObjectSnapshotManager<TState>(
     {
         // An automatic snapshot starts from a current state. For a call, the request's entry first brings this replica up to date.
         if (!HasFailedCheckpoint && !warnings.BlocksSnapshots
-            && (previousCheckpoint == ObjectLogEntry.UnconditionalCheckpoint ? _replicaSelector.HasCandidates : _replicaSelector.PrefersOtherReplica))
+            && (previousCheckpoint == ObjectLogEntry.UnconditionalCheckpointMarker
+                ? _replicaSelector.HasCandidates
+                : _replicaSelector.PrefersOtherReplica))
         {
-            await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequest, cancellationToken).InPlace();
+            await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequestMarker, cancellationToken).InPlace();
             if (HasNewCommands && _replicaSelector.PrefersOtherReplica
                 && await _replicaSelector.WaitForSnapshotAsync(Volatile.Read(ref _requestedRevision), cancellationToken).InPlace())
             {
@@ -93,25 +96,25 @@ internal sealed class ObjectSnapshotManager<TState>(
     /// <remarks>Replicas that stop together share one snapshot. Otherwise the slowest would still be writing when the quorum ends.</remarks>
     public async Task SnapshotAllCommandsAsync(CancellationToken cancellationToken)
     {
-        await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequest, cancellationToken).InPlace();
+        await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequestMarker, cancellationToken).InPlace();
         (long lastCommandRevision, long checkpointRevision) = (Volatile.Read(ref _requestedRevision), LastCheckpointRevision);
         if (HasFailedCheckpoint
-            || (lastCommandRevision > checkpointRevision && !_replicaSelector.PrefersOtherReplica && roster.FindWithExtraProperty() is null))
+            || (lastCommandRevision > checkpointRevision && !_replicaSelector.PrefersOtherReplica && roster.FindPeerWithExtraProperty() is null))
             await WriteControlEntryAsync(checkpointRevision, cancellationToken).InPlace();
         if (!await _replicaSelector.WaitForSnapshotAsync(lastCommandRevision, cancellationToken).InPlace())
-            await WriteControlEntryAsync(ObjectLogEntry.UnconditionalCheckpoint, cancellationToken).InPlace();
+            await WriteControlEntryAsync(ObjectLogEntry.UnconditionalCheckpointMarker, cancellationToken).InPlace();
     }
 
-    /// <inheritdoc cref="StartupReplayVerifier.Advance"/>
-    public bool ConfirmReplay(long applied) => ReplayVerification.Advance(
-        applied, _schedule.LastCommandRevision, Header?.Revision ?? 0, !CanStoreSnapshot
+    /// <inheritdoc cref="StartupReplayVerifier.TryConfirmReplay"/>
+    public bool ConfirmReplay(long appliedRevision) => ReplayVerifier.TryConfirmReplay(
+        appliedRevision, _schedule.LastCommandRevision, Header?.Revision ?? 0, !CanStoreSnapshot
             ? null
-            : LastCheckpointRevision > ReplayVerification.AwaitedRevision ? _checkpointBytes : 0);
+            : LastCheckpointRevision > ReplayVerifier.AwaitedRevision ? _checkpointBytes : 0);
 
     // Writes an entry without commands. For a checkpoint that takes effect, it completes when the snapshot is stored.
     private Task<bool> WriteControlEntryAsync(long previousCheckpoint, CancellationToken cancellationToken)
     {
-        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, host.WaiterOptions) { Revision = previousCheckpoint };
+        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, host.WaiterTaskOptions) { Revision = previousCheckpoint };
         call.RegisterCancellation(cancellationToken);
         sender.Add(call);
         return call.Task;
@@ -123,7 +126,8 @@ internal sealed class ObjectSnapshotManager<TState>(
     /// <summary>Called after the state was loaded from a snapshot or newly created.</summary>
     public void OnLoaded(SnapshotHeader? header)
     {
-        if (_mismatchedCheckpoint is { } local && local.Revision == header?.Revision && local.Compare(state.Value) is { } difference)
+        if (_mismatchedCheckpoint is { } localCheckpoint && localCheckpoint.Revision == header?.Revision
+            && localCheckpoint.Compare(state.Value) is { } difference)
             ReportDivergence(header, difference);
         _checkpoints.Clear();
         _hashComparer.Reset();
@@ -150,18 +154,18 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     /// <summary>Called when any replica has stored a snapshot.</summary>
     /// <returns>True if the snapshot may differ from this replica's state at that checkpoint. The replica must then load the snapshot.</returns>
-    public bool OnStored(SnapshotHeader header)
+    public bool OnSnapshotStored(SnapshotHeader header)
     {
         if (header.Revision == Header?.Revision)
             return false;
-        Checkpoint? local = _checkpoints.Find(checkpoint => checkpoint.Revision == header.Revision);
+        Checkpoint? localCheckpoint = _checkpoints.Find(checkpoint => checkpoint.Revision == header.Revision);
         _checkpoints.RemoveAll(checkpoint => checkpoint.Revision <= header.Revision);
         _schedule.OnSnapshot(header);
-        StoredAt = host.Node.Time.GetTimestamp();
+        SnapshotStoredAt = host.Node.Time.GetTimestamp();
         warnings.Set(ObjectWarningKind.NoSpace, null);
-        if (local is null || !local.Hash.Span.SequenceEqual(header.Hash.Span))
+        if (localCheckpoint is null || !localCheckpoint.Hash.Span.SequenceEqual(header.Hash.Span))
         {
-            _mismatchedCheckpoint = local;
+            _mismatchedCheckpoint = localCheckpoint;
             return true;
         }
         // The snapshot matches this build's own bytes, so it has no values that this build would drop.
@@ -173,20 +177,20 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     /// <summary>Applies a checkpoint. The replica that wrote it stores the snapshot.</summary>
     /// <param name="entry">The checkpoint.</param>
-    /// <param name="count">The number of entries so far, including this one.</param>
+    /// <param name="entryCount">The number of entries so far, including this one.</param>
     /// <param name="call">The checkpoint's call, if this replica wrote it.</param>
     /// <param name="isLoading">Whether the replica is replaying the log. State comparisons are skipped then, because they are in the past.</param>
     /// <returns>
     /// The action that finishes the call once the earlier outcomes are recorded. It receives the revision that the replica has reached.
     /// </returns>
-    public Action<long>? Apply(ObjectLogEntry entry, long count, PendingObjectCall<TState>? call, bool isLoading)
+    public Action<long>? Apply(ObjectLogEntry entry, long entryCount, PendingObjectCall<TState>? call, bool isLoading)
     {
         KeyValue pair = entry.StoredPair!;
-        if (entry.PreviousCheckpoint == ObjectLogEntry.SnapshotRequest)
+        if (entry.PreviousCheckpoint == ObjectLogEntry.SnapshotRequestMarker)
             ApplySnapshotRequest(isLocal: call is not null);
-        else if (entry.PreviousCheckpoint <= ObjectLogEntry.HashRequest && !isLoading)
+        else if (entry.PreviousCheckpoint <= ObjectLogEntry.HashRequestMarker && !isLoading)
             _hashComparer.Apply(entry, () => codec.WriteState(state.Value));
-        if (entry.PreviousCheckpoint != ObjectLogEntry.UnconditionalCheckpoint && entry.PreviousCheckpoint != LastCheckpointRevision)
+        if (entry.PreviousCheckpoint != ObjectLogEntry.UnconditionalCheckpointMarker && entry.PreviousCheckpoint != LastCheckpointRevision)
             return call is null ? null : _ => call.Complete();
         if (LastCheckpointRevision == (Header?.Revision ?? 0))
             Volatile.Write(ref _oldestPendingCheckpointAt, host.Node.Time.GetTimestamp());
@@ -207,24 +211,25 @@ internal sealed class ObjectSnapshotManager<TState>(
         if (call is null)
         {
             long id = keys.ParseEntryId(pair.Key.Span);
-            if (entry.PreviousCheckpoint == ObjectLogEntry.UnconditionalCheckpoint
-                && roster.Current.Others.Any(other => other.LacksLocalProperty && other.Declaration.HasSentEntry(id)))
-                _schedule.Request();
+            if (entry.PreviousCheckpoint == ObjectLogEntry.UnconditionalCheckpointMarker
+                && roster.CurrentView.Peers.Any(peer => peer.LacksLocalProperty && peer.Declaration.HasSentEntry(id)))
+                _schedule.RequestSnapshot();
             return null;
         }
         // The checkpoint was already in flight when the replica began to wait for a confirmation of its replay.
-        if (ReplayVerification.AwaitedRevision > 0)
+        if (ReplayVerifier.AwaitedRevision > 0)
             return _ => call.CompleteWith(AbandonedError("this replica is waiting for another replica's state"));
         if (FindDataLoss() is { } dataLossReason)
         {
-            return roster.FindWithExtraProperty() is null
+            return roster.FindPeerWithExtraProperty() is null
                 ? _ => call.CompleteWith(new InvalidOperationException(dataLossReason))
                 : _ => _delegatedCalls[call] = (pair.ModRevision, dataLossReason);
         }
         SnapshotHeader header =
-            new() { Revision = pair.ModRevision, EntryCount = count, Length = bytes.Length, Hash = bytes.Hash, Version = state.Version };
+            new() { Revision = pair.ModRevision, EntryCount = entryCount, Length = bytes.Length, Hash = bytes.Hash, Version = state.Version };
         long knownRevision = Header?.Revision ?? 0;
-        return applied => _ = StoreAsync(pair, header, bytes, applied, current => CheckBeforeCommit(current, knownRevision), call);
+        return appliedRevision =>
+            _ = StoreSnapshotAsync(pair, header, bytes, appliedRevision, currentHeader => CheckBeforeCommit(currentHeader, knownRevision), call);
     }
 
     /// <summary>Writes a checkpoint, or deletes old entries and chunks, if that is due.</summary>
@@ -232,24 +237,26 @@ internal sealed class ObjectSnapshotManager<TState>(
     {
         _replicaSelector.OnSnapshot(Header?.Revision ?? 0);
         bool isLeader = host.Node.Status.Raft.Role == Role.Leader;
-        bool isDue = (_hasSentSinceCheckpoint && _schedule.IsLogLong(host.FreeBytes)) || _schedule.TimeUntilSnapshot(isLeader) <= TimeSpan.Zero
-            || (!warnings.BlocksSnapshots && (_hashComparer.HasMismatch || IsSnapshotAwaited(roster.Current.StalledAtRevision)))
+        bool isSnapshotDue = (_hasSentSinceCheckpoint && _schedule.IsLogLong(host.FreeBytes))
+            || _schedule.TimeUntilSnapshot(isLeader) <= TimeSpan.Zero
+            || (!warnings.BlocksSnapshots && (_hashComparer.HasMismatch || IsSnapshotAwaited(roster.CurrentView.StalledAtRevision)))
             || (HasNewCommands && LastCheckpointRevision < host.GetPendingErasureRevision());
-        string? dataLossReason = isDue || state.UnknownPropertyPaths.Count > 0 || warnings.Has(ObjectWarningKind.UnknownProperties)
+        string? dataLossReason = isSnapshotDue || state.UnknownPropertyPaths.Count > 0 || warnings.Has(ObjectWarningKind.UnknownProperties)
             ? FindDataLoss()
             : null;
         // No warning is needed while a reachable replica with a fuller schema takes the snapshots.
         bool canSnapshotWithoutLoss = dataLossReason is null
-            || (roster.FindWithExtraProperty() is { LacksLocalProperty: false } other && !roster.IsUnreachable(other.Declaration.MemberId));
+            || (roster.FindPeerWithExtraProperty() is { LacksLocalProperty: false } peer && !roster.IsUnreachable(peer.Declaration.MemberId));
         warnings.Set(ObjectWarningKind.UnknownProperties, canSnapshotWithoutLoss ? null : dataLossReason);
-        if (isDue && (dataLossReason is null || (canSnapshotWithoutLoss && _hashComparer.HasMismatch)) && _storeJob.CanStart)
-            _storeJob.Start(() => SnapshotAsync(dataLossReason is null ? LastCheckpointRevision : ObjectLogEntry.UnconditionalCheckpoint, default));
+        if (isSnapshotDue && (dataLossReason is null || (canSnapshotWithoutLoss && _hashComparer.HasMismatch)) && _storeSnapshotJob.CanStart)
+            _storeSnapshotJob.Start(
+                () => SnapshotAsync(dataLossReason is null ? LastCheckpointRevision : ObjectLogEntry.UnconditionalCheckpointMarker, default));
         if (TimeUntilComparison <= (isLeader ? TimeSpan.Zero : -SnapshotSchedule.FollowerDelay) && _compareJob.CanStart)
-            _compareJob.Start(CompareAsync);
+            _compareJob.Start(CompareStatesAsync);
         if (_deleteJob.CanStart && _schedule.TakeDueTruncationRevision(isLeader, host.GetPendingErasureRevision() > 0) is > 0 and var revision)
-            _deleteJob.Start(() => _writer.TruncateAsync(revision));
-        if (_deleteJob.CanStart && _orphanChunkCheck is var (since, newestChunkRevision)
-            && host.Node.Time.GetElapsedTime(since) >= host.RequestTimeout)
+            _deleteJob.Start(() => _writer.TruncateLogAsync(revision));
+        if (_deleteJob.CanStart && _orphanChunkCheck is var (checkStartedAt, newestChunkRevision)
+            && host.Node.Time.GetElapsedTime(checkStartedAt) >= host.RequestTimeout)
             DeleteOrphanChunks(newestChunkRevision);
         if (!_delegatedCalls.IsEmpty)
             CompleteDelegatedCalls(null);
@@ -274,16 +281,17 @@ internal sealed class ObjectSnapshotManager<TState>(
         if (isLocal)
             Volatile.Write(ref _requestedRevision, _schedule.LastCommandRevision);
         else if (_schedule.LastCommandRevision > LastCheckpointRevision && !warnings.BlocksSnapshots && !_replicaSelector.PrefersOtherReplica)
-            _schedule.Request();
+            _schedule.RequestSnapshot();
     }
 
     // Whether a stalled replica still needs a snapshot. A checkpoint is not enough, because its writer may be slow or have stopped.
-    private bool IsSnapshotAwaited(long stalledAt) =>
-        stalledAt > (Header?.Revision ?? 0) && stalledAt <= _schedule.LastCommandRevision && stalledAt > (_reader.ReadHeader()?.Revision ?? 0);
+    private bool IsSnapshotAwaited(long stalledAtRevision) =>
+        stalledAtRevision > (Header?.Revision ?? 0) && stalledAtRevision <= _schedule.LastCommandRevision
+            && stalledAtRevision > (_reader.ReadHeader()?.Revision ?? 0);
 
-    private async Task CompareAsync()
+    private async Task CompareStatesAsync()
     {
-        await WriteControlEntryAsync(ObjectLogEntry.HashRequest, default).InPlace();
+        await WriteControlEntryAsync(ObjectLogEntry.HashRequestMarker, default).InPlace();
         if (_hashComparer.Hash is { } hash)
             await WriteControlEntryAsync(hash, default).InPlace();
     }
@@ -302,17 +310,18 @@ internal sealed class ObjectSnapshotManager<TState>(
         ? $"The stored state of the object '{keys.Name}' has values for {string.Join(", ", state.UnknownPropertyPaths)}, which this build does not "
             + "have. To preserve those values, this replica stores no snapshot, so commands accumulate. Deploy a build with those properties, and "
             + "clear them in a migration before you remove them."
-        : roster.FindWithExtraProperty() is { } other
-            ? $"This replica stores no snapshot of the object '{keys.Name}', because the replica on member {other.Declaration.MemberId} has "
-                + $"{other.ExtraPropertyPath} and this build does not. Finish the rollout, or remove that member if it is gone."
+        : roster.FindPeerWithExtraProperty() is { } peer
+            ? $"This replica stores no snapshot of the object '{keys.Name}', because the replica on member {peer.Declaration.MemberId} has "
+                + $"{peer.ExtraPropertyPath} and this build does not. Finish the rollout, or remove that member if it is gone."
             : null;
 
     // Called on any thread, just before the snapshot is committed. Throws if the snapshot could now lose another build's data.
-    private void CheckBeforeCommit(SnapshotHeader? current, long knownRevision)
+    private void CheckBeforeCommit(SnapshotHeader? currentHeader, long knownRevision)
     {
-        ObjectSchema? stored = roster.Refresh().StoredSchema;
-        if (roster.FindWithExtraProperty() is not null
-            || ((current?.Revision ?? 0) != knownRevision && codec.Schema is { } local && stored?.FindMemberUnknownTo(local) is not null))
+        ObjectSchema? storedSchema = roster.Refresh().StoredSchema;
+        if (roster.FindPeerWithExtraProperty() is not null
+            || ((currentHeader?.Revision ?? 0) != knownRevision && codec.Schema is { } localSchema
+                && storedSchema?.FindMemberUnknownTo(localSchema) is not null))
         {
             throw AbandonedError("another build changed the object meanwhile");
         }
@@ -324,15 +333,15 @@ internal sealed class ObjectSnapshotManager<TState>(
             Error = RaftKvError.Busy,
         };
 
-    private async Task StoreAsync(
-        KeyValue checkpoint, SnapshotHeader header, SerializedState bytes, long applied, Action<SnapshotHeader?> validate,
+    private async Task StoreSnapshotAsync(
+        KeyValue checkpoint, SnapshotHeader header, SerializedState bytes, long appliedRevision, Action<SnapshotHeader?> validate,
         PendingObjectCall<TState> call)
     {
         try
         {
             if (!_writer.HasRoomFor(bytes))
                 (header, bytes) = (header with { IsCompressed = true }, await CompressAsync(bytes).InPlace());
-            await _writer.WriteAsync(checkpoint, header, bytes, applied, validate).InPlace();
+            await _writer.WriteAsync(checkpoint, header, bytes, appliedRevision, validate).InPlace();
         }
         catch (Exception failure)
         {
@@ -347,8 +356,8 @@ internal sealed class ObjectSnapshotManager<TState>(
     {
         bool allSupportCompression = (await roster.ProbeAndPruneAsync().InPlace()).Values.All(static response => response is not null);
         await new ReadThreadAwaitable(host.Node, default);
-        if (allSupportCompression && bytes.Compress() is var compressed && _writer.HasRoomFor(compressed))
-            return compressed;
+        if (allSupportCompression && bytes.Compress() is var compressedState && _writer.HasRoomFor(compressedState))
+            return compressedState;
         string warning = $"The store has no room for a snapshot of the object '{keys.Name}' ({bytes.Length} bytes), so its commands are kept. "
             + "Raise StoreBytesMax, or delete other keys and compact.";
         warnings.Set(ObjectWarningKind.NoSpace, warning);
@@ -358,10 +367,11 @@ internal sealed class ObjectSnapshotManager<TState>(
     private void ReportDivergence(SnapshotHeader header, StateDifference difference)
     {
         // Until this replica is declared as running, it serves no calls, and an older build may legitimately reset properties that it lacks.
-        if (roster.Current.Local is { StalledAtRevision: 0 } declared && declared.StoredAtRevision <= header.StoredAtRevision)
+        if (roster.CurrentView.LocalDeclaration is { StalledAtRevision: 0 } localDeclaration
+            && localDeclaration.StoredAtRevision <= header.StoredAtRevision)
             warnings.ReportDivergence($"another replica had a different state at revision {header.Revision}, in {difference.Path}, "
                 + "and this replica has adopted that state");
-        else if (ReplayVerification.ExpectsEqualState)
+        else if (ReplayVerifier.ExpectsEqualState)
             warnings.ReportDivergence(
                 $"replaying the stored commands changed {difference.Path}, so this replica has adopted a running replica's state");
     }

@@ -26,7 +26,7 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
     /// <remarks>After a stall, they wait again until the declaration is updated, because it stops older builds from storing snapshots.</remarks>
     public bool IsReadyToServe
     {
-        get => field && _isReplayConfirmed && (roster.Current.Local is not { StalledAtRevision: > 0 } || host.Proposer.RefusesPuts);
+        get => field && _isReplayConfirmed && (roster.CurrentView.LocalDeclaration is not { StalledAtRevision: > 0 } || host.Proposer.RefusesPuts);
         private set;
     }
 
@@ -39,15 +39,15 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
     public void UpdateDeclarations()
     {
         if (!roster.IsDeclarationCurrent && _declareJob.CanStart)
-            _declareJob.Start(DeclareAsync);
+            _declareJob.Start(DeclareReplicaAsync);
         if (roster.NeedsProbe && _probeJob.CanStart && !_migrateJob.IsRunning)
             _probeJob.Start(roster.ProbeAndPruneAsync);
     }
 
     /// <param name="version">The version of the state.</param>
-    /// <param name="dryRun">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
+    /// <param name="dryRunMigration">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
     /// <param name="isReplayConfirmed">Whether the <see cref="StartupReplayVerifier"/> lets the replica proceed.</param>
-    public void StartDueWork(int version, Func<int, bool> dryRun, bool isReplayConfirmed)
+    public void StartDueWork(int version, Func<int, bool> dryRunMigration, bool isReplayConfirmed)
     {
         _isReplayConfirmed = isReplayConfirmed;
         if (!isReplayConfirmed)
@@ -60,8 +60,8 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
         (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
         bool isDeclared = roster.IsDeclarationCurrent;
         bool isMigrationDue = version < targetVersion && _dryRunSucceeded != false;
-        bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindIncompatibility(roster.Current, targetVersion) is null
-            && (_dryRunSucceeded ??= dryRun(targetVersion));
+        bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindIncompatibility(roster.CurrentView, targetVersion) is null
+            && (_dryRunSucceeded ??= dryRunMigration(targetVersion));
         if (mayMigrate && _migrateJob.CanStart)
             _migrateJob.Start(MigrateAsync);
         UpdateDeclarations();
@@ -70,7 +70,7 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
         HasWork = !IsReadyToServe || !isDeclared || isMigrationDue || roster.NeedsProbe;
     }
 
-    private async Task DeclareAsync()
+    private async Task DeclareReplicaAsync()
     {
         try
         {

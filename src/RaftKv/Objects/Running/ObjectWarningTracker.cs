@@ -16,20 +16,20 @@ internal enum ObjectWarningKind
 /// <summary>A replica's current warnings. Each is logged when it is raised. Thread-safe.</summary>
 internal sealed class ObjectWarningTracker(ILogger logger, string name)
 {
-    private readonly string?[] _texts = new string?[(int)ObjectWarningKind.NoSpace + 1];
+    private readonly string?[] _warningsByKind = new string?[(int)ObjectWarningKind.NoSpace + 1];
 
     /// <summary>The most urgent warning; null if there is none.</summary>
-    public string? MostUrgent => Array.Find(_texts, static text => text is not null);
+    public string? MostUrgentWarning => Array.Find(_warningsByKind, static text => text is not null);
 
     /// <summary>Whether a warning reports that this replica can store no snapshot.</summary>
     public bool BlocksSnapshots => Has(ObjectWarningKind.Serialization) || Has(ObjectWarningKind.UnknownProperties) || Has(ObjectWarningKind.NoSpace);
 
-    public bool Has(ObjectWarningKind kind) => _texts[(int)kind] is not null;
+    public bool Has(ObjectWarningKind kind) => _warningsByKind[(int)kind] is not null;
 
     /// <summary>Sets a warning, or clears it with null.</summary>
     public void Set(ObjectWarningKind kind, string? text, Exception? cause = null)
     {
-        if (Interlocked.Exchange(ref _texts[(int)kind], text) == text || text is null)
+        if (Interlocked.Exchange(ref _warningsByKind[(int)kind], text) == text || text is null)
             return;
         if (kind == ObjectWarningKind.Serialization)
             ObjectLogMessages.NotSerialized(logger, text, cause);

@@ -95,21 +95,22 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         _ = Value;
         try
         {
-            (SerializedState bytes, Func<TState, StateDifference?> compare) = Capture();
-            bool isSmall = bytes.Length <= SmallStateBytesMax;
-            if (checksDeterminism && isSmall && _stepsSinceBase.Count <= ReplayCheckCommandsMax && Replay() is (var replayed, IsComplete: true)
-                && compare(replayed) is not null && !codec.WriteState(replayed).Hash.Span.SequenceEqual(bytes.Hash.Span))
+            (SerializedState bytes, Func<TState, StateDifference?> compare) = SerializeWithComparer();
+            bool isStateSmall = bytes.Length <= SmallStateBytesMax;
+            if (checksDeterminism && isStateSmall && _stepsSinceBase.Count <= ReplayCheckCommandsMax
+                && Replay() is (var replayedState, IsComplete: true)
+                && compare(replayedState) is not null && !codec.WriteState(replayedState).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
                 // Continue with the replayed state. It is the correct one if a query mutated the live state.
-                _value = replayed;
-                (bytes, compare) = Capture();
+                _value = replayedState;
+                (bytes, compare) = SerializeWithComparer();
                 onDiverged();
             }
-            if (!isSmall && !_hasFailedRoundTrip)
+            if (!isStateSmall && !_hasFailedRoundTrip)
                 _value = null;
             TState copy = codec.ReadState(bytes, droppedPaths: null);
-            if (compare(copy) is { } loss)
-                throw new InvalidDataException(loss.Advice);
+            if (compare(copy) is { } roundTripDifference)
+                throw new InvalidDataException(roundTripDifference.Advice);
             _stepsSinceBase.Clear();
             (_value, _baseStateBytes, _isBaseFromThisBuild, _hasFailedRoundTrip, failure) = (copy, bytes, true, false, null);
             return (bytes, compare);
@@ -123,16 +124,16 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
 
     private static void RunMigrations(TState state, int version)
     {
-        IVersionedState versioned = (IVersionedState)state;
-        for (int next = versioned.Version + 1; next <= version; next++)
+        IVersionedState versionedState = (IVersionedState)state;
+        for (int nextVersion = versionedState.Version + 1; nextVersion <= version; nextVersion++)
         {
-            versioned.MigrateTo(next);
-            versioned.Version = next;
+            versionedState.MigrateTo(nextVersion);
+            versionedState.Version = nextVersion;
         }
     }
 
     // A separate method, so that no local variable keeps a released state alive.
-    private (SerializedState Bytes, Func<TState, StateDifference?> Compare) Capture()
+    private (SerializedState Bytes, Func<TState, StateDifference?> Compare) SerializeWithComparer()
     {
         SerializedState bytes = codec.WriteState(Value);
         return (bytes, codec.CreateComparer(Value, bytes));

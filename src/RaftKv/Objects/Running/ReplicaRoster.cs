@@ -18,7 +18,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     private readonly ObjectHostServices _host = scheduler.Host;
     private readonly StoredObjectReader _reader = new(scheduler.Host.Reader, keys);
     private readonly Lock _lock = new();
-    private volatile ReplicaRosterView _current = new(0, null, 0, null, []);
+    private volatile ReplicaRosterView _currentView = new(0, null, 0, null, []);
     private volatile bool _needsProbe;
 
     /// <inheritdoc cref="ObjectReplicaDescriptor.ReplicaId"/>
@@ -31,7 +31,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// <inheritdoc cref="IVersionedState.LatestVersion"/>
     public required int LatestVersion { get; init; }
 
-    public ReplicaRosterView Current => _current;
+    public ReplicaRosterView CurrentView => _currentView;
 
     /// <inheritdoc cref="ObjectReplicaDescriptor.StalledAtRevision"/>
     public long StalledAtRevision { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -40,7 +40,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     public bool IsPriorityRecorder { get; set; }
 
     /// <summary>Whether the store has this replica's current declaration.</summary>
-    public bool IsDeclarationCurrent => HasDeclared && _current.Local?.StalledAtRevision == StalledAtRevision;
+    public bool IsDeclarationCurrent => HasDeclared && _currentView.LocalDeclaration?.StalledAtRevision == StalledAtRevision;
 
     /// <summary>
     /// Whether another member's declaration has blocked an action since that member was last probed. Its replica may have stopped since.
@@ -63,21 +63,22 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     {
         lock (_lock)
         {
-            (KeyValue? stored, KeyValue[] pairs, long revision) = _reader.ReadDeclarations();
-            ReplicaRosterView old = _current;
-            ObjectSchema? mergedSchema = stored is null ? null
-                : stored.ModRevision == old.SchemaRevision ? old.StoredSchema
-                : ObjectSchema.Read(ObjectValueEnvelope.Open(stored).ReadBytes());
-            ObjectReplicaDescriptor[] all = [.. pairs.Select(ObjectReplicaDescriptor.Read)];
-            ObjectReplicaDescriptor? local = Array.Find(
-                all, entry => entry.ReplicaId == ReplicaId && entry.MemberId == _host.Node.Status.NodeId.Value);
-            PeerReplicaInfo[] others =
-                [.. all.Where(entry => entry != local).Select(entry => Array.Find(old.Others, known => IsSame(known, entry)) ?? CompareWith(entry))];
-            return _current = new ReplicaRosterView(revision, mergedSchema, stored?.ModRevision ?? 0, local, others);
+            (KeyValue? schemaPair, KeyValue[] declarationPairs, long revision) = _reader.ReadDeclarations();
+            ReplicaRosterView previousView = _currentView;
+            ObjectSchema? mergedSchema = schemaPair is null ? null
+                : schemaPair.ModRevision == previousView.SchemaRevision ? previousView.StoredSchema
+                : ObjectSchema.Read(ObjectValueEnvelope.OpenBodyReader(schemaPair).ReadBytes());
+            ObjectReplicaDescriptor[] allDeclarations = [.. declarationPairs.Select(ObjectReplicaDescriptor.Read)];
+            ObjectReplicaDescriptor? localDeclaration = Array.Find(
+                allDeclarations, entry => entry.ReplicaId == ReplicaId && entry.MemberId == _host.Node.Status.NodeId.Value);
+            PeerReplicaInfo[] peers =
+                [.. allDeclarations.Where(entry => entry != localDeclaration).Select(
+                    entry => Array.Find(previousView.Peers, knownPeer => IsSameDeclaration(knownPeer, entry)) ?? CreatePeerInfo(entry))];
+            return _currentView = new ReplicaRosterView(revision, mergedSchema, schemaPair?.ModRevision ?? 0, localDeclaration, peers);
         }
 
-        static bool IsSame(PeerReplicaInfo known, ObjectReplicaDescriptor read) =>
-            known.Declaration.ReplicaId == read.ReplicaId && known.Declaration.StoredAtRevision == read.StoredAtRevision;
+        static bool IsSameDeclaration(PeerReplicaInfo knownPeer, ObjectReplicaDescriptor declaration) =>
+            knownPeer.Declaration.ReplicaId == declaration.ReplicaId && knownPeer.Declaration.StoredAtRevision == declaration.StoredAtRevision;
     }
 
     /// <summary>Extends the stored schema, stores this replica's declaration, and deletes the declarations of stopped replicas.</summary>
@@ -94,53 +95,55 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
             throw;
         }
         await new ReadThreadAwaitable(_host.Node, default);
-        PeerReplicaInfo[] others = Refresh().Others;
-        ObjectReplicaDescriptor[] stopped = [.. others.Select(static other => other.Declaration).Where(HasStopped)];
-        HasPropertiesOthersWouldDrop |= others.Any(
-            other => other.LacksLocalProperty && stopped.Any(former => former.Schema?.FindMemberUnknownTo(other.Declaration.Schema!) is not null));
+        PeerReplicaInfo[] peers = Refresh().Peers;
+        ObjectReplicaDescriptor[] stoppedReplicas = [.. peers.Select(static peer => peer.Declaration).Where(HasStopped)];
+        HasPropertiesOthersWouldDrop |= peers.Any(
+            peer =>
+                peer.LacksLocalProperty && stoppedReplicas.Any(former => former.Schema?.FindMemberUnknownTo(peer.Declaration.Schema!) is not null));
         (HasDeclared, IsDeclarationRejected) = (true, false);
-        await DeleteAsync(stopped).InPlace();
+        await DeleteDeclarationsAsync(stoppedReplicas).InPlace();
     }
 
     private async Task StoreDeclarationAsync()
     {
         await ExtendSchemaAsync().InPlace();
         long member = _host.Node.Status.NodeId.Value;
-        ObjectReplicaDescriptor local = new()
+        ObjectReplicaDescriptor localDeclaration = new()
         {
             MemberId = member, ReplicaId = ReplicaId, LatestVersion = LatestVersion, StalledAtRevision = StalledAtRevision,
             IsPriorityRecorder = IsPriorityRecorder,
             SchemaBytes = schemaBytes.Length <= _host.PayloadBytesMax ? schemaBytes : default,
         };
         byte[] key = keys.DeclarationKey(member, ReplicaId);
-        await _host.TransactAsync(Transaction.Always(Operation.Put(key, local.Write(key)))).InPlace();
+        await _host.TransactAsync(Transaction.Always(Operation.Put(key, localDeclaration.Write(key)))).InPlace();
     }
 
     /// <summary>Deletes this replica's declaration, so that it no longer blocks other replicas.</summary>
-    public Task DeleteOwnDeclarationAsync() => DeleteAsync(_current.Local is { } local ? [local] : []);
+    public Task DeleteOwnDeclarationAsync() =>
+        DeleteDeclarationsAsync(_currentView.LocalDeclaration is { } localDeclaration ? [localDeclaration] : []);
 
     /// <summary>Probes which members run the object, and deletes the declarations of stopped replicas.</summary>
     /// <returns>The members' responses.</returns>
-    public async Task<Dictionary<long, ObjectVersionProber.Response?>> ProbeAndPruneAsync()
+    public async Task<Dictionary<long, ObjectVersionProber.ProbeResponse?>> ProbeAndPruneAsync()
     {
         _needsProbe = false;
-        ObjectReplicaDescriptor[] declared = [.. _current.Others.Select(static other => other.Declaration)];
-        Dictionary<long, ObjectVersionProber.Response?> responses = await scheduler.Prober.QueryAsync(keys.Name).InPlace();
+        ObjectReplicaDescriptor[] peerDeclarations = [.. _currentView.Peers.Select(static peer => peer.Declaration)];
+        Dictionary<long, ObjectVersionProber.ProbeResponse?> responses = await scheduler.Prober.QueryAsync(keys.Name).InPlace();
         // Keep the declaration of a member that is reopening the object, because that member replaces the declaration itself.
-        await DeleteAsync(
-            declared.Where(entry => HasStopped(entry) || responses.GetValueOrDefault(entry.MemberId) is { LatestVersion: null })).InPlace();
+        await DeleteDeclarationsAsync(
+            peerDeclarations.Where(entry => HasStopped(entry) || responses.GetValueOrDefault(entry.MemberId) is { LatestVersion: null })).InPlace();
         return responses;
     }
 
     /// <summary>Returns why a command must not be sent yet, or null if every running replica can read it.</summary>
     public string? FindIncompatibility(ReplicaRosterView view, ReadOnlyMemory<byte> command)
     {
-        foreach (PeerReplicaInfo other in view.Others.Where(static other => other.HasOtherSchema))
+        foreach (PeerReplicaInfo peer in view.Peers.Where(static peer => peer.HasOtherSchema))
         {
-            if (CommandCompatibilityChecker.FindUnreadablePart(command, schema!, other.Declaration.Schema!, view.StoredSchema) is { } unreadablePart
-                && IsActive(other, mustBeReachable: true))
+            if (CommandCompatibilityChecker.FindUnreadablePart(command, schema!, peer.Declaration.Schema!, view.StoredSchema) is { } unreadablePart
+                && IsActive(peer, mustBeReachable: true))
             {
-                return $"The command was not sent, because the replica of '{keys.Name}' on member {other.Declaration.MemberId} runs a build that "
+                return $"The command was not sent, because the replica of '{keys.Name}' on member {peer.Declaration.MemberId} runs a build that "
                     + $"cannot read {unreadablePart}. Send it again when all replicas run a build that can.";
             }
         }
@@ -149,7 +152,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
 
     /// <summary>Returns why the state must not be migrated to a version yet, or null if every replica supports that version.</summary>
     public string? FindIncompatibility(ReplicaRosterView view, int version) =>
-        Array.Find(view.Others, other => other.Declaration.LatestVersion < version && IsActive(other, mustBeReachable: false)) is { } older
+        Array.Find(view.Peers, peer => peer.Declaration.LatestVersion < version && IsActive(peer, mustBeReachable: false)) is { } older
             ? $"The replica of '{keys.Name}' on member {older.Declaration.MemberId} does not know version {version} of the state."
             : null;
 
@@ -157,9 +160,9 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// <remarks>
     /// Replicas on unreachable members are included, because they may only be restarting. Stalled replicas are excluded, because they have no state.
     /// </remarks>
-    public PeerReplicaInfo? FindWithExtraProperty() =>
-        Array.Find(_current.Others, other =>
-            other is { ExtraPropertyPath: not null, Declaration.StalledAtRevision: 0 } && IsActive(other, mustBeReachable: false));
+    public PeerReplicaInfo? FindPeerWithExtraProperty() =>
+        Array.Find(_currentView.Peers, peer =>
+            peer is { ExtraPropertyPath: not null, Declaration.StalledAtRevision: 0 } && IsActive(peer, mustBeReachable: false));
 
     /// <summary>
     /// A running replica that gets a head start over this one (<see cref="ObjectReplicaDescriptor.IsPriorityRecorder"/>); null if there is none.
@@ -167,30 +170,31 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     public PeerReplicaInfo? FindPriorityRecorder() =>
         IsPriorityRecorder
             ? null
-            : Array.Find(_current.Others, other => other.Declaration.IsPriorityRecorder && IsActive(other, mustBeReachable: true));
+            : Array.Find(_currentView.Peers, peer => peer.Declaration.IsPriorityRecorder && IsActive(peer, mustBeReachable: true));
 
     /// <summary>The other replicas that have a state, and are not known to be stopped or unreachable.</summary>
-    public IEnumerable<PeerReplicaInfo> FindRunning() =>
-        _current.Others.Where(other => other.Declaration.StalledAtRevision == 0 && IsActive(other, mustBeReachable: true));
+    public IEnumerable<PeerReplicaInfo> FindRunningPeers() =>
+        _currentView.Peers.Where(peer => peer.Declaration.StalledAtRevision == 0 && IsActive(peer, mustBeReachable: true));
 
-    public bool IsUnreachable(long member) =>
-        member != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(member)) == true;
+    public bool IsUnreachable(long memberId) =>
+        memberId != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(memberId)) == true;
 
-    private PeerReplicaInfo CompareWith(ObjectReplicaDescriptor other)
+    private PeerReplicaInfo CreatePeerInfo(ObjectReplicaDescriptor declaration)
     {
-        bool differs = schema is not null && !other.SchemaBytes.IsEmpty && !other.SchemaBytes.Span.SequenceEqual(schemaBytes.Span);
-        return new PeerReplicaInfo(other, other.LatestVersion != LatestVersion || differs, differs)
+        bool hasDifferentSchema = schema is not null && !declaration.SchemaBytes.IsEmpty
+            && !declaration.SchemaBytes.Span.SequenceEqual(schemaBytes.Span);
+        return new PeerReplicaInfo(declaration, declaration.LatestVersion != LatestVersion || hasDifferentSchema, hasDifferentSchema)
         {
-            ExtraPropertyPath = differs ? other.Schema!.FindMemberUnknownTo(schema!) : null,
-            LacksLocalProperty = differs && schema!.FindMemberUnknownTo(other.Schema!) is not null,
+            ExtraPropertyPath = hasDifferentSchema ? declaration.Schema!.FindMemberUnknownTo(schema!) : null,
+            LacksLocalProperty = hasDifferentSchema && schema!.FindMemberUnknownTo(declaration.Schema!) is not null,
         };
     }
 
-    private bool IsActive(PeerReplicaInfo other, bool mustBeReachable)
+    private bool IsActive(PeerReplicaInfo peer, bool mustBeReachable)
     {
-        if (HasStopped(other.Declaration) || (mustBeReachable && IsUnreachable(other.Declaration.MemberId)))
+        if (HasStopped(peer.Declaration) || (mustBeReachable && IsUnreachable(peer.Declaration.MemberId)))
             return false;
-        _needsProbe |= other.Declaration.MemberId != _host.Node.Status.NodeId.Value;
+        _needsProbe |= peer.Declaration.MemberId != _host.Node.Status.NodeId.Value;
         return true;
     }
 
@@ -199,10 +203,10 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// A restored store has the declarations of the original cluster, whose members may have the same IDs. They are recognized by their age: at least
     /// RevisionBump revisions. If a running replica's declaration gets that old and is deleted, the replica stores it again.
     /// </remarks>
-    public bool HasStopped(ObjectReplicaDescriptor declared) => declared.MemberId == _host.Node.Status.NodeId.Value
-        ? !scheduler.Runners.Any(runner => runner.Id == declared.ReplicaId && runner.LatestVersion is not null)
-        : _host.Signal.Revision - declared.StoredAtRevision >= StoreRecovery.RevisionBump
-            || (_host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declared.MemberId));
+    public bool HasStopped(ObjectReplicaDescriptor declaration) => declaration.MemberId == _host.Node.Status.NodeId.Value
+        ? !scheduler.Runners.Any(runner => runner.Id == declaration.ReplicaId && runner.LatestVersion is not null)
+        : _host.Signal.Revision - declaration.StoredAtRevision >= StoreRecovery.RevisionBump
+            || (_host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declaration.MemberId));
 
     private async Task ExtendSchemaAsync()
     {
@@ -230,25 +234,25 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
         }
     }
 
-    private async Task DeleteAsync(IEnumerable<ObjectReplicaDescriptor> stopped)
+    private async Task DeleteDeclarationsAsync(IEnumerable<ObjectReplicaDescriptor> stoppedReplicas)
     {
-        foreach (ObjectReplicaDescriptor declared in stopped.ToArray())
+        foreach (ObjectReplicaDescriptor declaration in stoppedReplicas.ToArray())
         {
-            KeyRange key = KeyRange.Single(keys.DeclarationKey(declared.MemberId, declared.ReplicaId));
+            KeyRange key = KeyRange.Single(keys.DeclarationKey(declaration.MemberId, declaration.ReplicaId));
             await _host.TransactAsync(
-                Transaction.When(Compare.ModRevision(key).Equal(declared.StoredAtRevision)).Then(Operation.Delete(key))).InPlace();
+                Transaction.When(Compare.ModRevision(key).Equal(declaration.StoredAtRevision)).Then(Operation.Delete(key))).InPlace();
         }
     }
 }
 
 /// <summary>The stored schema and the declarations at one revision.</summary>
 internal sealed record ReplicaRosterView(
-    long Revision, ObjectSchema? StoredSchema, long SchemaRevision, ObjectReplicaDescriptor? Local, PeerReplicaInfo[] Others)
+    long Revision, ObjectSchema? StoredSchema, long SchemaRevision, ObjectReplicaDescriptor? LocalDeclaration, PeerReplicaInfo[] Peers)
 {
-    public bool HasOtherBuilds { get; } = Others.Any(static other => other.IsOtherBuild);
+    public bool HasOtherBuilds { get; } = Peers.Any(static peer => peer.IsOtherBuild);
 
     /// <summary>The latest entry at which another replica waits for a snapshot; 0 for none.</summary>
-    public long StalledAtRevision { get; } = Others.Select(static other => other.Declaration.StalledAtRevision).DefaultIfEmpty().Max();
+    public long StalledAtRevision { get; } = Peers.Select(static peer => peer.Declaration.StalledAtRevision).DefaultIfEmpty().Max();
 }
 
 /// <summary>Another replica's declaration, compared with this replica's.</summary>

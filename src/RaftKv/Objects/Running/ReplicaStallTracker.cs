@@ -11,39 +11,39 @@ internal sealed class ReplicaStallTracker(ObjectHostServices host, ObjectKeyLayo
     private static readonly TimeSpan FaultDelay = TimeSpan.FromSeconds(3);
 
     private readonly StoredObjectReader _reader = new(host.Reader, keys);
-    private volatile StalledCommand? _stall;
+    private volatile StalledCommand? _stalledCommand;
 
     /// <summary>Whether the replica is stalled. Thread-safe.</summary>
-    public bool IsActive => _stall is not null;
+    public bool IsStalled => _stalledCommand is not null;
 
     /// <param name="entry">The command's entry.</param>
     /// <param name="index">The command's index in the entry.</param>
     /// <param name="fault">The exception that <see cref="CheckStillStalled"/> throws if the stall is not resolved in time.</param>
     public void Begin(KeyValue entry, int index, Exception fault)
     {
-        _stall = new StalledCommand(entry.Key, new CommandPosition(entry.ModRevision, index), fault, host.Node.Time.GetTimestamp());
+        _stalledCommand = new StalledCommand(entry.Key, new CommandPosition(entry.ModRevision, index), fault, host.Node.Time.GetTimestamp());
         roster.StalledAtRevision = entry.ModRevision;
     }
 
     /// <summary>Lets the replica try the command again.</summary>
-    public void End() => _stall = null;
+    public void End() => _stalledCommand = null;
 
     /// <summary>
     /// Returns whether the replica is still stalled. Throws the fault instead once the stall has lasted too long for calls to wait.
     /// </summary>
     public bool CheckStillStalled()
     {
-        if (_stall is not { Position: var position } stall)
+        if (_stalledCommand is not { Position: var position } stalledCommand)
             return false;
         if (_reader.HasFailed(position) || _reader.ReadHeader()?.Revision > position.Revision
-            || host.Reader.Get(stall.Key.Span)?.ModRevision != position.Revision)
+            || host.Reader.Get(stalledCommand.Key.Span)?.ModRevision != position.Revision)
         {
-            _stall = null;
+            _stalledCommand = null;
             return false;
         }
         roster.Refresh();
-        return host.Node.Time.GetElapsedTime(stall.Since) < FaultDelay ? true : throw stall.Fault;
+        return host.Node.Time.GetElapsedTime(stalledCommand.StalledAt) < FaultDelay ? true : throw stalledCommand.Fault;
     }
 
-    private sealed record StalledCommand(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, long Since);
+    private sealed record StalledCommand(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, long StalledAt);
 }

@@ -14,7 +14,7 @@ internal sealed class ReplicaStateHashComparer(TimeProvider time)
     // A request is repeated after this time, because the replica that should write the hash or the snapshot may have stopped.
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
 
-    private (long Since, TimeSpan Wait)? _nextRequest;
+    private (long Since, TimeSpan Wait)? _nextRequestSchedule;
     private long _lastCommandRevision;
     private long _requestRevision;
 
@@ -27,21 +27,23 @@ internal sealed class ReplicaStateHashComparer(TimeProvider time)
     public bool HasMismatch { get; set; }
 
     /// <summary>How long until a request is due; negative if it is overdue.</summary>
-    public TimeSpan TimeUntilDue => _nextRequest is var (since, wait) ? wait - time.GetElapsedTime(since) : TimeSpan.FromDays(1);
+    public TimeSpan TimeUntilDue =>
+        _nextRequestSchedule is var (scheduledAt, delay) ? delay - time.GetElapsedTime(scheduledAt) : TimeSpan.FromDays(1);
 
     /// <summary>
     /// Called when the replica has loaded a snapshot. Its state then equals that of the snapshot's writer, so nothing needs comparing.
     /// </summary>
-    public void Reset() => (_nextRequest, _lastCommandRevision, Hash, HasMismatch) = (null, 0, null, false);
+    public void Reset() => (_nextRequestSchedule, _lastCommandRevision, Hash, HasMismatch) = (null, 0, null, false);
 
-    public void OnCommands(long revision) => (_lastCommandRevision, _nextRequest) = (revision, _nextRequest ?? (time.GetTimestamp(), Interval));
+    public void OnCommands(long revision) =>
+        (_lastCommandRevision, _nextRequestSchedule) = (revision, _nextRequestSchedule ?? (time.GetTimestamp(), Interval));
 
-    public void OnStatesEqual(long revision) => _nextRequest = _lastCommandRevision > revision ? (time.GetTimestamp(), Interval) : null;
+    public void OnStatesEqual(long revision) => _nextRequestSchedule = _lastCommandRevision > revision ? (time.GetTimestamp(), Interval) : null;
 
     /// <summary>Applies a request or another replica's hash.</summary>
     public void Apply(ObjectLogEntry entry, Func<SerializedState> serialize)
     {
-        if (entry.PreviousCheckpoint == ObjectLogEntry.HashRequest)
+        if (entry.PreviousCheckpoint == ObjectLogEntry.HashRequestMarker)
         {
             (_requestRevision, Hash) = (entry.StoredPair!.ModRevision, null);
             try
@@ -53,7 +55,7 @@ internal sealed class ReplicaStateHashComparer(TimeProvider time)
                 // Trigger a snapshot, which fails in the same way and reports the exception.
                 HasMismatch = true;
             }
-            _nextRequest = (time.GetTimestamp(), RetryInterval);
+            _nextRequestSchedule = (time.GetTimestamp(), RetryInterval);
         }
         else if (entry.PreviousCheckpoint == Hash)
         {

@@ -22,12 +22,12 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
     /// <summary>Whether another running replica should store the snapshot.</summary>
     public bool PrefersOtherReplica => FindCandidates().Any(
         other => other.HasSentEntry(Volatile.Read(ref _lastEntryId))
-            || other.StoredAtRevision < (roster.Current.Local?.StoredAtRevision ?? long.MaxValue));
+            || other.StoredAtRevision < (roster.CurrentView.LocalDeclaration?.StoredAtRevision ?? long.MaxValue));
 
     public void OnCommands(long revision, long entryId)
     {
         Volatile.Write(ref _lastEntryId, entryId);
-        if (roster.Current.Local?.HasSentEntry(entryId) == true)
+        if (roster.CurrentView.LocalDeclaration?.HasSentEntry(entryId) == true)
             Volatile.Write(ref _lastOwnCommandRevision, revision);
     }
 
@@ -42,9 +42,10 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
     public async Task<bool> WaitForSnapshotAsync(long revision, CancellationToken cancellationToken)
     {
         Task timeout = Task.WhenAny(Task.Delay(WaitTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
-        for (Task stored = _snapshotStored.Task; Volatile.Read(ref _snapshotRevision) < revision; stored = _snapshotStored.Task)
+        for (Task snapshotStoredTask = _snapshotStored.Task; Volatile.Read(ref _snapshotRevision) < revision; snapshotStoredTask =
+            _snapshotStored.Task)
         {
-            if (await Task.WhenAny(stored, timeout).WaitAsync(cancellationToken).InPlace() == timeout)
+            if (await Task.WhenAny(snapshotStoredTask, timeout).WaitAsync(cancellationToken).InPlace() == timeout)
                 return false;
         }
         return true;
@@ -52,8 +53,8 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
 
     // Between builds with different properties, the properties decide. A replica that is stalled at a command that throws needs a snapshot at once.
     private IEnumerable<ObjectReplicaDescriptor> FindCandidates() => Volatile.Read(ref _lastOwnCommandRevision) > Volatile.Read(ref _snapshotRevision)
-        || roster.FindWithExtraProperty() is not null
-        || roster.Current.Others.Any(static other => other.Declaration is { StalledAtRevision: > 0, IsPriorityRecorder: true })
+        || roster.FindPeerWithExtraProperty() is not null
+        || roster.CurrentView.Peers.Any(static other => other.Declaration is { StalledAtRevision: > 0, IsPriorityRecorder: true })
             ? []
-            : roster.FindRunning().Where(static other => !other.LacksLocalProperty).Select(static other => other.Declaration);
+            : roster.FindRunningPeers().Where(static other => !other.LacksLocalProperty).Select(static other => other.Declaration);
 }

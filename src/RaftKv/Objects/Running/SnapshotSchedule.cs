@@ -30,12 +30,12 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
 
     private readonly Queue<(long Revision, long SeenAt)> _pendingTruncations = new();
     private TimeSpan _interval = IntervalMin;
-    private long _checkpointAt = time.GetTimestamp();
+    private long _lastCheckpointAt = time.GetTimestamp();
     private long _logBytes;
     private long _stateBytes;
     private long _lastCommandRevision;
     private long _snapshotRevision;
-    private bool _isRequested;
+    private bool _isSnapshotRequested;
 
     /// <summary>
     /// Whether the entries since the last checkpoint are larger than a snapshot. Taking one then at most doubles the bytes written.
@@ -50,7 +50,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     public long LastCommandRevision => _lastCommandRevision;
 
     /// <summary>Makes a snapshot due at once.</summary>
-    public void Request() => _isRequested = true;
+    public void RequestSnapshot() => _isSnapshotRequested = true;
 
     /// <summary>
     /// Counts a rollback, which replays the log, toward the next snapshot. After several rollbacks, a snapshot is cheaper than more replays.
@@ -63,7 +63,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
         // Keep the pending truncations unless the revision went back. Otherwise a replica that reloads often would never delete entries.
         if (revision < _snapshotRevision)
             _pendingTruncations.Clear();
-        (_snapshotRevision, _logBytes, _stateBytes, _lastCommandRevision, _isRequested) = (0, 0, 0, 0, false);
+        (_snapshotRevision, _logBytes, _stateBytes, _lastCommandRevision, _isSnapshotRequested) = (0, 0, 0, 0, false);
     }
 
     public void OnCommands(KeyValue entry) =>
@@ -72,7 +72,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     // The interval doubles even if the snapshot fails, because each failed checkpoint stays in the log and is replayed at every start.
     public void OnCheckpoint()
     {
-        (_logBytes, _checkpointAt, _isRequested) = (0, time.GetTimestamp(), false);
+        (_logBytes, _lastCheckpointAt, _isSnapshotRequested) = (0, time.GetTimestamp(), false);
         _interval = _interval * 2 < IntervalMax ? _interval * 2 : IntervalMax;
     }
 
@@ -85,9 +85,10 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     }
 
     /// <summary>Returns the time until the next snapshot is due. Zero or less means that it is due now.</summary>
-    public TimeSpan TimeUntilSnapshot(bool isLeader) => _isRequested ? TimeSpan.Zero
+    public TimeSpan TimeUntilSnapshot(bool isLeader) => _isSnapshotRequested ? TimeSpan.Zero
         : _lastCommandRevision <= _snapshotRevision ? TimeSpan.MaxValue
-        : TimeSpan.FromSeconds(Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - Elapsed(_checkpointAt, isLeader);
+        : TimeSpan.FromSeconds(
+            Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - ElapsedMinusFollowerDelay(_lastCheckpointAt, isLeader);
 
     /// <summary>Whether entries wait to be deleted.</summary>
     public bool HasPendingTruncations => _pendingTruncations.Count > 0;
@@ -99,10 +100,11 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     {
         TimeSpan retention = isErasing && RetentionDuringErasure < requestTimeout ? RetentionDuringErasure : requestTimeout;
         long revision = 0;
-        while (_pendingTruncations.TryPeek(out (long Revision, long SeenAt) oldest) && Elapsed(oldest.SeenAt, isLeader) >= retention)
+        while (_pendingTruncations.TryPeek(out (long Revision, long SeenAt) oldestTruncation)
+            && ElapsedMinusFollowerDelay(oldestTruncation.SeenAt, isLeader) >= retention)
             revision = _pendingTruncations.Dequeue().Revision;
         return revision;
     }
 
-    private TimeSpan Elapsed(long since, bool isLeader) => time.GetElapsedTime(since) - (isLeader ? TimeSpan.Zero : FollowerDelay);
+    private TimeSpan ElapsedMinusFollowerDelay(long since, bool isLeader) => time.GetElapsedTime(since) - (isLeader ? TimeSpan.Zero : FollowerDelay);
 }

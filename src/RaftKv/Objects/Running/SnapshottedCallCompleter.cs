@@ -12,12 +12,12 @@ internal static class SnapshottedCallCompleter
     /// <param name="host">The store.</param>
     /// <param name="keys">The object's keys.</param>
     /// <param name="sender">Holds the pending calls.</param>
-    /// <param name="loaded">The snapshot and the records that the replica has loaded.</param>
-    public static void Complete<TState>(ObjectHostServices host, ObjectKeyLayout keys, CommandSender<TState> sender, ObjectChangeBatch loaded)
+    /// <param name="loadedChanges">The snapshot and the records that the replica has loaded.</param>
+    public static void Complete<TState>(ObjectHostServices host, ObjectKeyLayout keys, CommandSender<TState> sender, ObjectChangeBatch loadedChanges)
     {
         // Only up to the settled revision does a missing failure record prove success. Calls for later entries time out with an unknown outcome.
-        long lastRevision = Math.Min(loaded.Header?.Revision ?? 0, loaded.OutcomeWatermarkRevision ?? 0);
-        foreach ((long id, ReadOnlyMemory<byte> key) in lastRevision > 0 ? sender.ListSent() : [])
+        long lastRevision = Math.Min(loadedChanges.Header?.Revision ?? 0, loadedChanges.OutcomeWatermarkRevision ?? 0);
+        foreach ((long id, ReadOnlyMemory<byte> key) in lastRevision > 0 ? sender.ListSentEntries() : [])
         {
             // Failure records are deleted after their entries. If the entry still exists, the loaded records for it are complete.
             if (host.Reader.Get(key.Span) is not { } entry || entry.ModRevision > lastRevision)
@@ -25,7 +25,7 @@ internal static class SnapshottedCallCompleter
             foreach ((int index, PendingObjectCall<TState> call) in (sender.TakeCalls(id) ?? []).Index())
             {
                 CommandPosition position = new(entry.ModRevision, index);
-                bool hasFailed = loaded.Failures.Contains(position);
+                bool hasFailed = loadedChanges.FailedPositions.Contains(position);
                 call.CompleteWith(hasFailed ? call.Failure ?? RecordedAsFailedError(position) : call.HasResult ? ResultLostError(keys.Name) : null);
             }
         }

@@ -23,24 +23,25 @@ internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRost
     public bool ExpectsEqualState { get; private set; }
 
     /// <summary>Advances the confirmation. Returns whether the replica may serve calls and store snapshots.</summary>
-    /// <param name="applied">The revision that the state reflects.</param>
+    /// <param name="appliedRevision">The revision that the state reflects.</param>
     /// <param name="lastCommandRevision">The revision of the state's last command.</param>
     /// <param name="snapshotRevision">The revision of the newest snapshot.</param>
     /// <param name="stateBytes">The size of the snapshot that is being stored, or 0. Null if no snapshot can be expected.</param>
-    public bool Advance(long applied, long lastCommandRevision, long snapshotRevision, long? stateBytes)
+    public bool TryConfirmReplay(long appliedRevision, long lastCommandRevision, long snapshotRevision, long? stateBytes)
     {
         if (_isDone)
             return true;
         // The replay ends at this replica's declaration. Until the replica has seen that, its member may still be catching up.
-        if (!_hasBegun && roster is { HasDeclared: true, Current.Local: { } declaration } && applied >= declaration.StoredAtRevision)
+        if (!_hasBegun && roster is { HasDeclared: true, CurrentView.LocalDeclaration: { } declaration }
+            && appliedRevision >= declaration.StoredAtRevision)
         {
             (_hasBegun, _waitStartedAt) = (true, host.Node.Time.GetTimestamp());
             AwaitedRevision = snapshotRevision < declaration.StoredAtRevision && !roster.HasPropertiesOthersWouldDrop ? lastCommandRevision : 0;
-            ExpectsEqualState = !roster.Current.Others.Any(static other => other.LacksLocalProperty);
+            ExpectsEqualState = !roster.CurrentView.Peers.Any(static other => other.LacksLocalProperty);
         }
         if (host.Node.Leader is null)
             _waitStartedAt = host.Node.Time.GetTimestamp();
-        if (AwaitedRevision <= snapshotRevision || stateBytes is null || !roster.FindRunning().Any()
+        if (AwaitedRevision <= snapshotRevision || stateBytes is null || !roster.FindRunningPeers().Any()
             || host.Node.Time.GetElapsedTime(_waitStartedAt) >= SnapshotTimeout + TimeSpan.FromSeconds(stateBytes.Value / BytesPerSecondMin))
         {
             (AwaitedRevision, ExpectsEqualState) = (0, false);

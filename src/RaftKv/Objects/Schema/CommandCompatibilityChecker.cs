@@ -8,20 +8,22 @@ internal static class CommandCompatibilityChecker
 {
     /// <summary>Describes the part of a command that the other build cannot read; null if it can read all of it.</summary>
     /// <param name="command">The command's name, a space and its JSON.</param>
-    /// <param name="local">The sender's schema.</param>
-    /// <param name="other">The reader's schema.</param>
-    /// <param name="stored">The object's stored schema, which tells the reader what it may ignore.</param>
-    public static string? FindUnreadablePart(ReadOnlyMemory<byte> command, ObjectSchema local, ObjectSchema other, ObjectSchema? stored)
+    /// <param name="localSchema">The sender's schema.</param>
+    /// <param name="peerSchema">The reader's schema.</param>
+    /// <param name="storedSchema">The object's stored schema, which tells the reader what it may ignore.</param>
+    public static string? FindUnreadablePart(
+        ReadOnlyMemory<byte> command, ObjectSchema localSchema, ObjectSchema peerSchema, ObjectSchema? storedSchema)
     {
         int spaceIndex = command.Span.IndexOf((byte)' ');
         string name = Encoding.UTF8.GetString(command.Span[..spaceIndex]);
-        if (other.Commands.Members?.GetValueOrDefault(name) is not { } otherShape)
+        if (peerSchema.Commands.Members?.GetValueOrDefault(name) is not { } otherShape)
             return $"the command {name}";
         using JsonDocument json = JsonDocument.Parse(command[spaceIndex..], new JsonDocumentOptions { MaxDepth = int.MaxValue });
-        return Find(json.RootElement, local.Commands.Members![name], otherShape, stored?.Commands.Members?.GetValueOrDefault(name), name);
+        return FindUnreadableInValue(
+            json.RootElement, localSchema.Commands.Members![name], otherShape, storedSchema?.Commands.Members?.GetValueOrDefault(name), name);
     }
 
-    private static string? Find(JsonElement value, JsonShape local, JsonShape other, JsonShape? stored, string path)
+    private static string? FindUnreadableInValue(JsonElement value, JsonShape local, JsonShape other, JsonShape? stored, string path)
     {
         if (value.ValueKind == JsonValueKind.Null)
             return other.RejectsNull ? $"null in {path}" : null;
@@ -31,7 +33,7 @@ internal static class CommandCompatibilityChecker
         if (!HasSameType(value, local, other))
             return $"the type of {path}";
         if (value.ValueKind == JsonValueKind.Object && local.Members is not null)
-            return FindInObject(value, local, other, stored, path);
+            return FindUnreadableInObject(value, local, other, stored, path);
         if (local.Items is null || other.Items is null)
             return null;
         if (value.ValueKind == JsonValueKind.Object && local.Keys?.Names is { } localKeys && other.Keys?.Names is { } otherKeys
@@ -45,18 +47,19 @@ internal static class CommandCompatibilityChecker
             JsonValueKind.Object when local.Keys is not null => value.EnumerateObject().Select(static entry => entry.Value),
             _ => [],
         };
-        return items.Select(item => Find(item, local.Items, other.Items, stored?.Items, path + "[]")).FirstOrDefault(
+        return items.Select(item => FindUnreadableInValue(item, local.Items, other.Items, stored?.Items, path + "[]")).FirstOrDefault(
             static unreadablePart => unreadablePart is not null);
     }
 
-    private static string? FindInObject(JsonElement value, JsonShape local, JsonShape other, JsonShape? stored, string path)
+    private static string? FindUnreadableInObject(JsonElement value, JsonShape local, JsonShape other, JsonShape? stored, string path)
     {
-        if (local.Discriminator is not null && value.TryGetProperty(local.Discriminator, out JsonElement tag)
-            && local.Derived?.GetValueOrDefault(tag.ToString()) is { } derived)
+        if (local.Discriminator is not null && value.TryGetProperty(local.Discriminator, out JsonElement discriminatorValue)
+            && local.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is { } derivedShape)
         {
-            if (other.Derived?.GetValueOrDefault(tag.ToString()) is not { } otherShape)
-                return $"the derived type {tag} in {path}";
-            (local, other, stored) = (derived.Target, otherShape.Target, stored?.Derived?.GetValueOrDefault(tag.ToString())?.Target);
+            if (other.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is not { } otherShape)
+                return $"the derived type {discriminatorValue} in {path}";
+            (local, other, stored) =
+                (derivedShape.Target, otherShape.Target, stored?.Derived?.GetValueOrDefault(discriminatorValue.ToString())?.Target);
         }
         foreach (JsonProperty property in value.EnumerateObject())
         {
@@ -64,7 +67,7 @@ internal static class CommandCompatibilityChecker
                 continue;
             JsonShape? storedShape = stored?.Members?.GetValueOrDefault(property.Name);
             string? unreadablePart = other.Members?.GetValueOrDefault(property.Name) is { } otherShape
-                ? Find(property.Value, member, otherShape, storedShape, $"{path}.{property.Name}")
+                ? FindUnreadableInValue(property.Value, member, otherShape, storedShape, $"{path}.{property.Name}")
                 : other.IsOpen || JsonSchemaAdapter.IsIgnorable(property.Value, storedShape) ? null : $"{path}.{property.Name}";
             if (unreadablePart is not null)
                 return unreadablePart;
@@ -73,13 +76,13 @@ internal static class CommandCompatibilityChecker
             .Select(member => $"{path} without its required {member.Key}").FirstOrDefault();
     }
 
-    private static bool KnowsEnumValue(string json, Dictionary<string, string> local, Dictionary<string, string> other)
+    private static bool KnowsEnumValue(string json, Dictionary<string, string> localEnumValues, Dictionary<string, string> peerEnumValues)
     {
-        string? name = local.FirstOrDefault(member => member.Value == json).Key;
+        string? name = localEnumValues.FirstOrDefault(member => member.Value == json).Key;
         // A combination of flags has no name, so compare its bits. A converter that writes names can also read numbers.
         return name is null
-            ? !long.TryParse(json, out long flags) || (flags & FlagMask(local) & ~FlagMask(other)) == 0
-            : other.ContainsValue(json) || (json[0] != '"' && other.ContainsKey(name));
+            ? !long.TryParse(json, out long flags) || (flags & FlagMask(localEnumValues) & ~FlagMask(peerEnumValues)) == 0
+            : peerEnumValues.ContainsValue(json) || (json[0] != '"' && peerEnumValues.ContainsKey(name));
 
         static long FlagMask(Dictionary<string, string> names) =>
             names.Values.Aggregate(0L, static (mask, text) => long.TryParse(text, out long bits) ? mask | bits : mask);

@@ -22,7 +22,8 @@ internal sealed class JsonSchemaAdapter
         (_localSchema, _storedSchema, _ignoresCase) = (local, stored, ignoresCase);
         StateNeedsDefaults = NeedsDefaults(local.State, stored?.State);
         _commandsNeedingDefaults =
-            [.. local.Commands.Members!.Where(entry => NeedsDefaults(entry.Value, StoredCommand(entry.Key))).Select(static entry => entry.Key)];
+            [.. local.Commands.Members!.Where(entry => NeedsDefaults(entry.Value, FindStoredCommandShape(entry.Key)))
+                .Select(static entry => entry.Key)];
         _newestGeneration = local.State.PairWith(stored?.State, "").Where(static pair => !pair.Own.IsComputed)
             .Max(static pair => pair.Other?.Since ?? int.MaxValue);
     }
@@ -33,7 +34,7 @@ internal sealed class JsonSchemaAdapter
     /// <summary>Whether a build that does not know a property loses nothing by ignoring its value.</summary>
     public static bool IsIgnorable(JsonElement value, JsonShape? stored) => stored?.IsComputed == true
         || (value.ValueKind is var kind && JsonMarshal.GetRawUtf8Value(value).Length <= 1024
-            && (stored?.Initial is { } initial ? JsonElement.DeepEquals(value, JsonElement.Parse(initial)) : kind == JsonValueKind.Null));
+            && (stored?.Initial is { } initialJson ? JsonElement.DeepEquals(value, JsonElement.Parse(initialJson)) : kind == JsonValueKind.Null));
 
     public bool CommandNeedsDefaults(string name) => _commandsNeedingDefaults.Count > 0 && _commandsNeedingDefaults.Contains(name);
 
@@ -46,9 +47,9 @@ internal sealed class JsonSchemaAdapter
 
     /// <exception cref="InvalidDataException">The command has a value that this build does not know.</exception>
     public void AdaptCommand(string name, JsonElement json, Utf8JsonWriter output) =>
-        new JsonRewriter(this, output, null, name).Write(json, _localSchema.Commands.Members![name], StoredCommand(name));
+        new JsonRewriter(this, output, null, name).Write(json, _localSchema.Commands.Members![name], FindStoredCommandShape(name));
 
-    private JsonShape? StoredCommand(string name) => _storedSchema?.Commands.Members?.GetValueOrDefault(name);
+    private JsonShape? FindStoredCommandShape(string name) => _storedSchema?.Commands.Members?.GetValueOrDefault(name);
 
     private bool NeedsDefaults(JsonShape local, JsonShape? stored) =>
         local.PairWith(stored, "").Any(pair => MissingValueJson(pair.Own, pair.Other) is not null);
@@ -56,15 +57,15 @@ internal sealed class JsonSchemaAdapter
     // Returns the JSON to insert for a missing property, or null if the deserializer's default is correct.
     private string? MissingValueJson(JsonShape local, JsonShape? stored)
     {
-        if (stored?.Omitted is { } omitted)
-            return omitted == local.Omitted || local.IsComputed ? null : omitted;
+        if (stored?.Omitted is { } omittedValueJson)
+            return omittedValueJson == local.Omitted || local.IsComputed ? null : omittedValueJson;
         bool mayPredateSchema = _storedSchema is null || stored?.Since == 1;
         return local.WasOmittedByOptions && mayPredateSchema ? null : local.LostInitializer;
     }
 
     private sealed class JsonRewriter(JsonSchemaAdapter adapter, Utf8JsonWriter output, ISet<string>? droppedPaths, string root)
     {
-        private readonly List<string> _path = [root];
+        private readonly List<string> _pathSegments = [root];
 
         public void Write(JsonElement value, JsonShape local, JsonShape? stored)
         {
@@ -91,10 +92,10 @@ internal sealed class JsonSchemaAdapter
         private void WriteObject(JsonElement value, JsonShape local, JsonShape? stored)
         {
             string? discriminator = local.Discriminator;
-            if (discriminator is not null && value.TryGetProperty(discriminator, out JsonElement tag)
-                && local.Derived?.GetValueOrDefault(tag.ToString()) is { } derived)
+            if (discriminator is not null && value.TryGetProperty(discriminator, out JsonElement discriminatorValue)
+                && local.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is { } derivedShape)
             {
-                (local, stored) = (derived.Target, stored?.Derived?.GetValueOrDefault(tag.ToString())?.Target);
+                (local, stored) = (derivedShape.Target, stored?.Derived?.GetValueOrDefault(discriminatorValue.ToString())?.Target);
             }
             output.WriteStartObject();
             foreach (JsonProperty property in value.EnumerateObject())
@@ -113,7 +114,7 @@ internal sealed class JsonSchemaAdapter
             foreach ((string name, JsonShape member) in local.Members ?? [])
             {
                 if (adapter.MissingValueJson(member, stored?.Members?.GetValueOrDefault(name)) is { } json
-                    && !value.EnumerateObject().Any(property => property.NameEquals("$ref") || Matches(property.Name, name)))
+                    && !value.EnumerateObject().Any(property => property.NameEquals("$ref") || NamesMatch(property.Name, name)))
                 {
                     output.WritePropertyName(name);
                     output.WriteRawValue(json);
@@ -122,24 +123,25 @@ internal sealed class JsonSchemaAdapter
             output.WriteEndObject();
         }
 
-        private void WriteMember(JsonProperty property, JsonShape owner, JsonShape? stored, string? discriminator)
+        private void WriteMember(JsonProperty property, JsonShape ownerShape, JsonShape? stored, string? discriminator)
         {
             string name = property.Name;
-            _path.Add(name);
-            if ((owner.Members!.GetValueOrDefault(name) ?? owner.Members!.FirstOrDefault(entry => Matches(entry.Key, name)).Value) is { } member)
+            _pathSegments.Add(name);
+            if ((ownerShape.Members!.GetValueOrDefault(name)
+                ?? ownerShape.Members!.FirstOrDefault(entry => NamesMatch(entry.Key, name)).Value) is { } member)
             {
                 output.WritePropertyName(name);
                 Write(property.Value, member, stored);
             }
-            else if (owner.IsOpen || name == discriminator || name.StartsWith('$'))
+            else if (ownerShape.IsOpen || name == discriminator || name.StartsWith('$'))
             {
                 property.WriteTo(output);
             }
             else if (!IsIgnorable(property.Value, stored))
             {
-                DropUnknownProperty(string.Join('.', _path), stored);
+                DropUnknownProperty(string.Join('.', _pathSegments), stored);
             }
-            _path.RemoveAt(_path.Count - 1);
+            _pathSegments.RemoveAt(_pathSegments.Count - 1);
         }
 
         private void DropUnknownProperty(string path, JsonShape? stored)
@@ -147,12 +149,13 @@ internal sealed class JsonSchemaAdapter
             if (droppedPaths is null || stored is null || stored.Since < adapter._newestGeneration)
             {
                 throw new InvalidDataException($"The stored data has a value for {path}, a property that this build does not have. If the property "
-                    + $"was renamed, give it [JsonPropertyName(\"{_path[^1]}\")]. Otherwise restore the property, or deploy the build that has it.");
+                    + $"was renamed, give it [JsonPropertyName(\"{_pathSegments[^1]}\")]. Otherwise restore the property, "
+                    + "or deploy the build that has it.");
             }
             droppedPaths.Add(path);
         }
 
-        private bool Matches(string left, string right) =>
+        private bool NamesMatch(string left, string right) =>
             left.Equals(right, adapter._ignoresCase ? StringComparison.OrdinalIgnoreCase : StringComparison.Ordinal);
     }
 }

@@ -5,7 +5,7 @@ namespace RaftKv.Objects;
 /// <summary>Describes the JSON that a build reads at one member path. It contains no class names, so renaming a class does not change it.</summary>
 internal sealed class JsonShape
 {
-    private JsonShape? _target;
+    private JsonShape? _recursionTarget;
 
     /// <summary>The name of a primitive type; null for anything else.</summary>
     public string? Type { get; set; }
@@ -62,15 +62,15 @@ internal sealed class JsonShape
 
     /// <summary>The shape that describes the value: this one, or the ancestor that <see cref="Up"/> refers to.</summary>
     [JsonIgnore]
-    public JsonShape Target => _target ?? this;
+    public JsonShape Target => _recursionTarget ?? this;
 
     /// <summary>The shapes one level down, each with its part of the path.</summary>
     public IEnumerable<(string Step, JsonShape Shape)> Children()
     {
         foreach ((string name, JsonShape member) in Members ?? [])
             yield return ($".{name}", member);
-        foreach ((string name, JsonShape derived) in Derived ?? [])
-            yield return ($"({name})", derived);
+        foreach ((string name, JsonShape derivedShape) in Derived ?? [])
+            yield return ($"({name})", derivedShape);
         if (Items is not null)
             yield return ("[]", Items);
     }
@@ -90,7 +90,7 @@ internal sealed class JsonShape
     /// <summary>Resolves <see cref="Up"/> in the whole tree.</summary>
     public void ResolveRecursiveShapes(List<JsonShape> ancestors)
     {
-        _target = Up > 0 && Up <= ancestors.Count ? ancestors[^Up] : null;
+        _recursionTarget = Up > 0 && Up <= ancestors.Count ? ancestors[^Up] : null;
         ancestors.Add(this);
         foreach ((_, JsonShape child) in Children())
             child.ResolveRecursiveShapes(ancestors);

@@ -26,7 +26,7 @@ internal sealed class ObjectSchema
         try
         {
             using DeflateStream json = new(new MemoryStream(bytes.ToArray()), CompressionMode.Decompress);
-            return (JsonSerializer.Deserialize(json, SchemaJson.Default.ObjectSchema)
+            return (JsonSerializer.Deserialize(json, SchemaJsonContext.Default.ObjectSchema)
                 ?? throw new JsonException("The schema is the JSON value null.")).ResolveRecursiveShapes();
         }
         catch (JsonException malformed)
@@ -39,7 +39,7 @@ internal sealed class ObjectSchema
     {
         using MemoryStream bytes = new();
         using (DeflateStream json = new(bytes, CompressionLevel.Optimal, leaveOpen: true))
-            JsonSerializer.Serialize(json, this, SchemaJson.Default.ObjectSchema);
+            JsonSerializer.Serialize(json, this, SchemaJsonContext.Default.ObjectSchema);
         return bytes.ToArray();
     }
 
@@ -56,30 +56,31 @@ internal sealed class ObjectSchema
 
     /// <summary>Rejects a build that would read stored enum values as other members.</summary>
     /// <exception cref="InvalidDataException">An enum member's number differs from that in the stored schema.</exception>
-    public void RequireSameEnumValues(ObjectSchema stored)
+    public void RequireSameEnumValues(ObjectSchema storedSchema)
     {
-        foreach ((string path, JsonShape local, JsonShape? other) in State.PairWith(stored.State, Name).Concat(
-            Commands.PairWith(stored.Commands, "")))
+        foreach ((string path, JsonShape local, JsonShape? other) in State.PairWith(storedSchema.State, Name).Concat(
+            Commands.PairWith(storedSchema.Commands, "")))
         {
-            string[] renumbered =
+            string[] renumberedEnumMembers =
             [
                 .. from name in local.Names ?? []
                    let before = other?.Names?.GetValueOrDefault(name.Key)
                    where before is [not '"', ..] && name.Value is [not '"', ..] && before != name.Value
                    select $"{name.Key} = {before}",
             ];
-            if (renumbered.Length > 0)
+            if (renumberedEnumMembers.Length > 0)
             {
                 throw new InvalidDataException($"The enum of {path.TrimStart('.')} is numbered differently in this build, so stored values would "
-                    + $"change their meaning. Restore the stored numbers ({string.Join(", ", renumbered)}) and give new members unused numbers.");
+                    + $"change their meaning. Restore the stored numbers ({string.Join(", ", renumberedEnumMembers)}) and give new "
+                    + "members unused numbers.");
             }
         }
     }
 
     /// <summary>Returns the stored schema extended by this one; null if it already covers this one.</summary>
-    public ObjectSchema? Extend(ObjectSchema? stored)
+    public ObjectSchema? Extend(ObjectSchema? storedSchema)
     {
-        ObjectSchema merged = stored is null ? new ObjectSchema { Name = Name } : Read(stored.Write());
+        ObjectSchema merged = storedSchema is null ? new ObjectSchema { Name = Name } : Read(storedSchema.Write());
         merged.Generation++;
         // Uses | rather than ||, because both calls must run.
         return MergeShape(State, merged.State, merged.Generation) | MergeShape(Commands, merged.Commands, merged.Generation)
@@ -101,8 +102,8 @@ internal sealed class ObjectSchema
             hasChanged |= (merged.Names ??= []).TryAdd(name, json);
         foreach ((string name, JsonShape member) in local.Members ?? [])
             hasChanged |= MergeShape(member, GetOrAdd(merged.Members ??= [], name), generation);
-        foreach ((string name, JsonShape derived) in local.Derived ?? [])
-            hasChanged |= MergeShape(derived, GetOrAdd(merged.Derived ??= [], name), generation);
+        foreach ((string name, JsonShape derivedShape) in local.Derived ?? [])
+            hasChanged |= MergeShape(derivedShape, GetOrAdd(merged.Derived ??= [], name), generation);
         return (local.Items is not null && MergeShape(local.Items, merged.Items ??= new JsonShape(), generation)) || hasChanged;
     }
 
@@ -112,4 +113,4 @@ internal sealed class ObjectSchema
 
 [JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault, MaxDepth = 256)]
 [JsonSerializable(typeof(ObjectSchema))]
-internal sealed partial class SchemaJson : JsonSerializerContext;
+internal sealed partial class SchemaJsonContext : JsonSerializerContext;

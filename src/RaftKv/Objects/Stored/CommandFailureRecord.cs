@@ -7,9 +7,9 @@ namespace RaftKv.Objects;
 /// <summary>The position of a command in an object's log: the revision of its entry, and its index in that entry.</summary>
 internal readonly record struct CommandPosition(long Revision, int Index)
 {
-    public static CommandPosition? Parse(string text) => text.Split('.') is [var first, var second]
-        && long.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
-        && int.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out int index)
+    public static CommandPosition? Parse(string text) => text.Split('.') is [var revisionText, var indexText]
+        && long.TryParse(revisionText, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+        && int.TryParse(indexText, NumberStyles.None, CultureInfo.InvariantCulture, out int index)
             ? new CommandPosition(revision, index)
             : null;
 
@@ -22,12 +22,12 @@ internal static class CommandFailureRecord
     /// <exception cref="InvalidDataException">The value is not a record.</exception>
     public static CommandPosition[] Read(KeyValue pair)
     {
-        FieldReader reader = ObjectValueEnvelope.Open(pair);
+        FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         long revision = reader.ReadInt64();
-        CommandPosition[] failed = new CommandPosition[reader.ReadCount(int.MaxValue)];
-        for (int i = 0; i < failed.Length; i++)
-            failed[i] = new CommandPosition(revision, (int)reader.ReadVarint(int.MaxValue));
-        return reader.IsFullyRead ? failed : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
+        CommandPosition[] failedPositions = new CommandPosition[reader.ReadCount(int.MaxValue)];
+        for (int i = 0; i < failedPositions.Length; i++)
+            failedPositions[i] = new CommandPosition(revision, (int)reader.ReadVarint(int.MaxValue));
+        return reader.IsFullyRead ? failedPositions : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }
 
     /// <summary>Creates the put for a record. Each record gets a unique key, so that records never overwrite each other.</summary>

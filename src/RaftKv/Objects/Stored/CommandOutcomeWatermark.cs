@@ -9,7 +9,7 @@ internal static class CommandOutcomeWatermark
     /// <exception cref="InvalidDataException">The value is not a revision.</exception>
     public static long Read(KeyValue pair)
     {
-        FieldReader reader = ObjectValueEnvelope.Open(pair);
+        FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         long revision = reader.ReadInt64();
         return reader.IsFullyRead ? revision : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }

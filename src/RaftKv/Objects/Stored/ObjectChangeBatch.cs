@@ -10,7 +10,7 @@ internal sealed class ObjectChangeBatch
     public required IReadOnlyList<ObjectLogEntry> Entries { get; init; }
 
     /// <summary>The commands that were recorded as failed.</summary>
-    public IReadOnlyList<CommandPosition> Failures { get; init; } = [];
+    public IReadOnlyList<CommandPosition> FailedPositions { get; init; } = [];
 
     /// <summary>The newest <see cref="CommandOutcomeWatermark"/> among the changes, or null if there is none.</summary>
     public long? OutcomeWatermarkRevision { get; init; }

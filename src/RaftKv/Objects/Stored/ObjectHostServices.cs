@@ -17,8 +17,8 @@ internal sealed class ObjectHostServices
 
     public required RevisionSignal Signal { get; init; }
 
-    /// <inheritdoc cref="KeyValueStateMachine.WaiterOptions"/>
-    public required TaskCreationOptions WaiterOptions { get; init; }
+    /// <inheritdoc cref="KeyValueStateMachine.WaiterTaskOptions"/>
+    public required TaskCreationOptions WaiterTaskOptions { get; init; }
 
     public required TimeSpan RequestTimeout { get; init; }
 

@@ -35,12 +35,13 @@ internal sealed class ObjectKeyLayout
         OutcomeWatermarkKey = KeyRange.Single($"{RootPrefix}{name}/g");
         SnapshotHeaderKey = KeyRange.Single($"{RootPrefix}{name}/h");
         EntryCounterKey = KeyRange.Single($"{RootPrefix}{name}/n");
-        Entries = KeyRange.Prefix(_entryPrefix);
+        EntryKeys = KeyRange.Prefix(_entryPrefix);
         (_failurePrefix, _declarationPrefix) = ($"{RootPrefix}{name}/f", $"{RootPrefix}{name}/m");
-        (Failures, Declarations, Chunks) = (KeyRange.Prefix(_failurePrefix), KeyRange.Prefix(_declarationPrefix), KeyRange.Prefix(_chunkPrefix));
+        (FailureKeys, DeclarationKeys, ChunkKeys) =
+            (KeyRange.Prefix(_failurePrefix), KeyRange.Prefix(_declarationPrefix), KeyRange.Prefix(_chunkPrefix));
         SchemaKey = KeyRange.Single($"{RootPrefix}{name}/k");
-        HeaderAndDeclarations = KeyRange.Between(SnapshotHeaderKey.Start, EntryCounterKey.Start);
-        WatchedRange = KeyRange.Between(Entries.Start, EntryCounterKey.End!.Value);
+        HeaderAndDeclarationKeys = KeyRange.Between(SnapshotHeaderKey.Start, EntryCounterKey.Start);
+        WatchedRange = KeyRange.Between(EntryKeys.Start, EntryCounterKey.End!.Value);
     }
 
     public string Name { get; }
@@ -52,10 +53,10 @@ internal sealed class ObjectKeyLayout
     public KeyRange EntryCounterKey { get; }
 
     /// <summary>All entries. The log order is by mod revision, which the key order only approximates.</summary>
-    public KeyRange Entries { get; }
+    public KeyRange EntryKeys { get; }
 
     /// <summary>The records of commands that failed.</summary>
-    public KeyRange Failures { get; }
+    public KeyRange FailureKeys { get; }
 
     /// <summary>The key of the <see cref="CommandOutcomeWatermark"/>.</summary>
     public KeyRange OutcomeWatermarkKey { get; }
@@ -64,12 +65,12 @@ internal sealed class ObjectKeyLayout
     public KeyRange SchemaKey { get; }
 
     /// <summary>The declarations of all replicas.</summary>
-    public KeyRange Declarations { get; }
+    public KeyRange DeclarationKeys { get; }
 
     /// <summary>The header, the schema and the declarations: all that decides whether a replica may store a snapshot.</summary>
-    public KeyRange HeaderAndDeclarations { get; }
+    public KeyRange HeaderAndDeclarationKeys { get; }
 
-    public KeyRange Chunks { get; }
+    public KeyRange ChunkKeys { get; }
 
     /// <summary>The keys that a replica follows: all except the chunks.</summary>
     public KeyRange WatchedRange { get; }
@@ -78,7 +79,7 @@ internal sealed class ObjectKeyLayout
     /// <param name="seenRevision">A revision that the writer has seen. It is lower than the entry's own revision.</param>
     /// <param name="id">A number that no other entry has.</param>
     /// <remarks>The extra zero before the ID distinguishes the key from those of release 4ad1ca47, which can still parse it.</remarks>
-    public byte[] EntryKey(long seenRevision, long id) => KeyRange.Bytes($"{_entryPrefix}{seenRevision:x12}0{id | AwaitsOutcomeFlag:x16}");
+    public byte[] EntryKey(long seenRevision, long id) => KeyRange.ToUtf8($"{_entryPrefix}{seenRevision:x12}0{id | AwaitsOutcomeFlag:x16}");
 
     /// <inheritdoc cref="AwaitsOutcomeFlag"/>
     public bool AwaitsOutcome(ReadOnlySpan<byte> key) => HasFlags(key) && (ParseIdAndFlags(key) & AwaitsOutcomeFlag) != 0;
@@ -86,12 +87,13 @@ internal sealed class ObjectKeyLayout
     /// <summary>Whether release dc9170f0 wrote the entry while no other build was running. It then reported a success without recording it.</summary>
     public bool SkipsOutcomeRecord(ReadOnlySpan<byte> key) => HasFlags(key) && !AwaitsOutcome(key);
 
-    public byte[] FailureKey(long revision, long id) => KeyRange.Bytes($"{_failurePrefix}{revision:x12}{id:x16}");
+    public byte[] FailureKey(long revision, long id) => KeyRange.ToUtf8($"{_failurePrefix}{revision:x12}{id:x16}");
 
     /// <summary>The failure records for the entries in an inclusive range of revisions.</summary>
-    public KeyRange FailuresBetween(long first, long last) => KeyRange.Between($"{_failurePrefix}{first:x12}", $"{_failurePrefix}{last + 1:x12}");
+    public KeyRange FailuresBetween(long firstRevision, long lastRevision) =>
+        KeyRange.Between($"{_failurePrefix}{firstRevision:x12}", $"{_failurePrefix}{lastRevision + 1:x12}");
 
-    public byte[] DeclarationKey(long member, long replica) => KeyRange.Bytes($"{_declarationPrefix}{member:x16}{replica:x16}");
+    public byte[] DeclarationKey(long memberId, long replicaId) => KeyRange.ToUtf8($"{_declarationPrefix}{memberId:x16}{replicaId:x16}");
 
     /// <summary>Extracts the ID from an entry's key.</summary>
     public long ParseEntryId(ReadOnlySpan<byte> key) => ParseIdAndFlags(key) & ~AwaitsOutcomeFlag;
@@ -99,16 +101,17 @@ internal sealed class ObjectKeyLayout
     /// <summary>A key range that contains all entries up to a revision. It may also contain a few later ones.</summary>
     public KeyRange EntriesUpTo(long revision) => KeyRange.Between(_entryPrefix, $"{_entryPrefix}{revision:x12}");
 
-    public byte[] ChunkKey(long revision, int index) => KeyRange.Bytes($"{_chunkPrefix}{revision:x12}{index:x8}");
+    public byte[] ChunkKey(long revision, int index) => KeyRange.ToUtf8($"{_chunkPrefix}{revision:x12}{index:x8}");
 
     public KeyRange ChunksOf(long revision) => KeyRange.Prefix($"{_chunkPrefix}{revision:x12}");
 
-    public KeyRange ChunksBetween(long first, long last) => KeyRange.Between($"{_chunkPrefix}{first:x12}", $"{_chunkPrefix}{last + 1:x12}");
+    public KeyRange ChunksBetween(long firstRevision, long lastRevision) =>
+        KeyRange.Between($"{_chunkPrefix}{firstRevision:x12}", $"{_chunkPrefix}{lastRevision + 1:x12}");
 
     public KeyRange ChunksBefore(long revision) => KeyRange.Between(_chunkPrefix, $"{_chunkPrefix}{revision:x12}");
 
     /// <summary>All keys that decide outcomes: the failure records from the given revision onward, the settled revision and the header.</summary>
-    public KeyRange OutcomesFrom(long revision) => KeyRange.Between(KeyRange.Bytes($"{_failurePrefix}{revision:x12}"), SchemaKey.Start);
+    public KeyRange OutcomesFrom(long revision) => KeyRange.Between(KeyRange.ToUtf8($"{_failurePrefix}{revision:x12}"), SchemaKey.Start);
 
     private bool HasFlags(ReadOnlySpan<byte> key) => key.Length > _entryPrefix.Length + RevisionDigits + IdDigits;
 

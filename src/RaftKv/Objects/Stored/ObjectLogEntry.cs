@@ -6,15 +6,15 @@ namespace RaftKv.Objects;
 internal sealed class ObjectLogEntry
 {
     /// <summary>A value of <see cref="PreviousCheckpoint"/> for a checkpoint that takes effect regardless of the previous one.</summary>
-    public const long UnconditionalCheckpoint = -1;
+    public const long UnconditionalCheckpointMarker = -1;
 
     /// <summary>A value of <see cref="PreviousCheckpoint"/> for a hash request of a <see cref="ReplicaStateHashComparer"/>.</summary>
     /// <remarks>Earlier releases ignore requests and hashes, because they ignore every checkpoint that does not follow the last one.</remarks>
-    public const long HashRequest = -2;
+    public const long HashRequestMarker = -2;
 
     /// <summary>A value of <see cref="PreviousCheckpoint"/> that asks the preferred replica for a snapshot. Lower values are hashes.</summary>
     /// <remarks>Release d5c63cea takes it for a hash that differs from its own, which at most causes a snapshot.</remarks>
-    public const long SnapshotRequest = -3;
+    public const long SnapshotRequestMarker = -3;
 
     /// <summary>The commands; none for a checkpoint or a migration.</summary>
     public required IReadOnlyList<ReadOnlyMemory<byte>> Commands { get; init; }
@@ -33,7 +33,7 @@ internal sealed class ObjectLogEntry
     /// <exception cref="InvalidDataException">The value is not an entry.</exception>
     public static ObjectLogEntry Read(KeyValue pair)
     {
-        FieldReader reader = ObjectValueEnvelope.Open(pair);
+        FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         if (reader.Format == ObjectValueEnvelope.SecondFormat)
         {
             ObjectLogEntry migration = new() { Commands = [], MigrationVersion = (int)reader.ReadVarint(int.MaxValue), StoredPair = pair };
@@ -42,9 +42,9 @@ internal sealed class ObjectLogEntry
         ReadOnlyMemory<byte>[] commands = new ReadOnlyMemory<byte>[reader.ReadCount(int.MaxValue)];
         for (int i = 0; i < commands.Length; i++)
             commands[i] = reader.ReadBytes();
-        long previous = commands.Length == 0 ? reader.ReadInt64() : 0;
+        long previousCheckpoint = commands.Length == 0 ? reader.ReadInt64() : 0;
         return reader.IsFullyRead
-            ? new ObjectLogEntry { Commands = commands, PreviousCheckpoint = previous, StoredPair = pair }
+            ? new ObjectLogEntry { Commands = commands, PreviousCheckpoint = previousCheckpoint, StoredPair = pair }
             : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }
 

@@ -38,7 +38,7 @@ internal sealed class ObjectReplicaDescriptor
     /// <exception cref="InvalidDataException">The value is not a declaration.</exception>
     public static ObjectReplicaDescriptor Read(KeyValue pair)
     {
-        FieldReader reader = ObjectValueEnvelope.Open(pair);
+        FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         (long member, _) = (reader.ReadInt64(), reader.ReadInt64());
         ObjectReplicaDescriptor declaration = new()
         {
@@ -48,7 +48,7 @@ internal sealed class ObjectReplicaDescriptor
                 : reader.ReadInt64(), IsPriorityRecorder = !reader.IsFullyRead && reader.ReadFlag(), StoredAtRevision = pair.ModRevision,
         };
         // A later release may append fields.
-        return reader.Failed ? throw ObjectValueEnvelope.UnknownFormatError(pair.Key) : declaration;
+        return reader.HasFailed ? throw ObjectValueEnvelope.UnknownFormatError(pair.Key) : declaration;
     }
 
     /// <summary>Whether this replica wrote the entry with the given ID.</summary>

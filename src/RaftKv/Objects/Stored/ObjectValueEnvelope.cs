@@ -35,7 +35,7 @@ internal static class ObjectValueEnvelope
 
     /// <summary>Verifies the header, and returns a reader for the body.</summary>
     /// <exception cref="InvalidDataException">The format is unknown, or the checksum does not match.</exception>
-    public static FieldReader Open(KeyValue pair)
+    public static FieldReader OpenBodyReader(KeyValue pair)
     {
         ReadOnlySpan<byte> value = pair.Value.Span;
         return value is [FirstFormat or SecondFormat, _, _, _, _, _, ..]

@@ -14,25 +14,25 @@ internal sealed class SerializedState(IReadOnlyList<ReadOnlyMemory<byte>> segmen
     public int Length { get; } = segments.Sum(static segment => segment.Length);
 
     /// <summary>SHA-256 of the bytes.</summary>
-    public ReadOnlyMemory<byte> Hash => _hash ??= SHA256.HashData(Open());
+    public ReadOnlyMemory<byte> Hash => _hash ??= SHA256.HashData(OpenRead());
 
     /// <summary>Collects what a function writes.</summary>
     public static SerializedState Write(Action<Stream> write)
     {
-        List<ReadOnlyMemory<byte>> written = [];
-        using SegmentStream output = new([], written);
+        List<ReadOnlyMemory<byte>> writtenSegments = [];
+        using SegmentStream output = new([], writtenSegments);
         write(output);
-        return new SerializedState(written);
+        return new SerializedState(writtenSegments);
     }
 
-    public Stream Open() => new SegmentStream(segments, null);
+    public Stream OpenRead() => new SegmentStream(segments, null);
 
     public ReadOnlyMemory<byte> ToMemory()
     {
-        if (segments is [var single])
-            return single;
+        if (segments is [var singleSegment])
+            return singleSegment;
         byte[] bytes = new byte[Length];
-        using Stream input = Open();
+        using Stream input = OpenRead();
         input.ReadExactly(bytes);
         return bytes;
     }
@@ -40,18 +40,18 @@ internal sealed class SerializedState(IReadOnlyList<ReadOnlyMemory<byte>> segmen
     public SerializedState Compress() => Write(output =>
     {
         using DeflateStream compressor = new(output, CompressionLevel.Optimal, leaveOpen: true);
-        Open().CopyTo(compressor);
+        OpenRead().CopyTo(compressor);
     });
 
     public SerializedState Decompress() => Write(output =>
     {
-        using DeflateStream decompressor = new(Open(), CompressionMode.Decompress);
+        using DeflateStream decompressor = new(OpenRead(), CompressionMode.Decompress);
         decompressor.CopyTo(output);
     });
 
     private sealed class SegmentStream(IReadOnlyList<ReadOnlyMemory<byte>> source, List<ReadOnlyMemory<byte>>? sink) : Stream
     {
-        private ReadOnlyMemory<byte> _unread;
+        private ReadOnlyMemory<byte> _unreadBytes;
         private int _nextSegmentIndex;
 
         public override bool CanRead => sink is null;
@@ -66,11 +66,11 @@ internal sealed class SerializedState(IReadOnlyList<ReadOnlyMemory<byte>> segmen
 
         public override int Read(Span<byte> buffer)
         {
-            while (_unread.IsEmpty && _nextSegmentIndex < source.Count)
-                _unread = source[_nextSegmentIndex++];
-            int count = Math.Min(buffer.Length, _unread.Length);
-            _unread.Span[..count].CopyTo(buffer);
-            _unread = _unread[count..];
+            while (_unreadBytes.IsEmpty && _nextSegmentIndex < source.Count)
+                _unreadBytes = source[_nextSegmentIndex++];
+            int count = Math.Min(buffer.Length, _unreadBytes.Length);
+            _unreadBytes.Span[..count].CopyTo(buffer);
+            _unreadBytes = _unreadBytes[count..];
             return count;
         }
 

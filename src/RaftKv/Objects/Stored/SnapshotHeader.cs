@@ -29,7 +29,7 @@ internal sealed record SnapshotHeader
     /// <exception cref="InvalidDataException">The value is not a snapshot header.</exception>
     public static SnapshotHeader Read(KeyValue pair)
     {
-        FieldReader reader = ObjectValueEnvelope.Open(pair);
+        FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         SnapshotHeader header = new()
         {
             Revision = reader.ReadInt64(), EntryCount = reader.ReadInt64(), Length = (int)reader.ReadVarint(Array.MaxLength),

@@ -50,7 +50,7 @@ internal sealed class SnapshotWriter(ObjectHostServices host, ObjectKeyLayout ke
             await host.LimitHistoryAsync(_storeBytesAtFirstUse ?? host.GetStoreBytesUsed()).InPlace();
             _hasLimitedHistory = true;
         }
-        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
+        using SpaceReserveScope reserveScope = new(SpaceReserveUse.CleanupStep);
         bool isStored = false;
         try
         {
@@ -68,89 +68,93 @@ internal sealed class SnapshotWriter(ObjectHostServices host, ObjectKeyLayout ke
     /// Deletes the chunks of the checkpoints in a revision range, except those of the current snapshot. A writer of those chunks then fails to
     /// commit.
     /// </summary>
-    public async Task DeleteOrphanChunksAsync(long first, long last)
+    public async Task DeleteOrphanChunksAsync(long firstRevision, long lastRevision)
     {
         await new ReadThreadAwaitable(host.Node, default);
-        SnapshotHeader? current = _reader.ReadHeader();
-        long snapshotRevision = current?.Revision ?? 0;
+        SnapshotHeader? currentHeader = _reader.ReadHeader();
+        long snapshotRevision = currentHeader?.Revision ?? 0;
         Operation[] deletions =
         [
-            .. new[] { (First: first, Last: Math.Min(last, snapshotRevision - 1)), (First: Math.Max(first, snapshotRevision + 1), Last: last) }
+            .. new[]
+            {
+                (First: firstRevision, Last: Math.Min(lastRevision, snapshotRevision - 1)),
+                (First: Math.Max(firstRevision, snapshotRevision + 1), Last: lastRevision),
+            }
                 .Where(static part => part.First <= part.Last).Select(part => Operation.Delete(keys.ChunksBetween(part.First, part.Last))),
         ];
         if (deletions.Length > 0)
         {
             await host.TransactAsync(
-                Transaction.When(Compare.ModRevision(keys.SnapshotHeaderKey).Equal(current?.StoredAtRevision ?? 0)).Then(deletions)).InPlace();
+                Transaction.When(Compare.ModRevision(keys.SnapshotHeaderKey).Equal(currentHeader?.StoredAtRevision ?? 0)).Then(deletions)).InPlace();
         }
     }
 
     /// <summary>Deletes the entries up to the revision of a stored snapshot, and then their failure records.</summary>
-    public async Task TruncateAsync(long revision)
+    public async Task TruncateLogAsync(long revision)
     {
         await new ReadThreadAwaitable(host.Node, default);
         // Make the deletions conditional on the snapshot. If this member's store has diverged, the other members may lack the snapshot.
-        Compare hasSnapshot = Compare.ModRevision(keys.SnapshotHeaderKey).Greater((_reader.ReadHeader()?.StoredAtRevision ?? 0) - 1);
-        for (KeyRange rest = keys.EntriesUpTo(revision); ;)
+        Compare snapshotExistsGuard = Compare.ModRevision(keys.SnapshotHeaderKey).Greater((_reader.ReadHeader()?.StoredAtRevision ?? 0) - 1);
+        for (KeyRange remainingRange = keys.EntriesUpTo(revision); ;)
         {
             await new ReadThreadAwaitable(host.Node, default);
-            IReadOnlyList<KeyValue> page = host.Reader.ReadPage(rest, revision: 0, EntriesPerPage, keysOnly: true).Items;
+            IReadOnlyList<KeyValue> page = host.Reader.ReadPage(remainingRange, revision: 0, EntriesPerPage, keysOnly: true).Items;
             if (page.Count == 0)
                 break;
             KeyValue[] coveredEntries = [.. page.SkipWhile(entry => entry.ModRevision > revision).TakeWhile(entry => entry.ModRevision <= revision)];
-            rest = rest.After(coveredEntries.Length == 0 ? page[^1].Key : coveredEntries[^1].Key);
+            remainingRange = remainingRange.After(coveredEntries.Length == 0 ? page[^1].Key : coveredEntries[^1].Key);
             if (coveredEntries.Length == 0)
                 continue;
             // A lagging writer may add an entry to this key range at any time, so delete the range only if the snapshot covers all its entries.
-            KeyRange coveredRange = KeyRange.Between(coveredEntries[0].Key, rest.Start);
-            Compare isAllCovered = Compare.ModRevision(coveredRange).Less(revision + 1);
-            await host.TransactAsync(Transaction.When(hasSnapshot, isAllCovered).Then(Operation.Delete(coveredRange))).InPlace();
+            KeyRange coveredRange = KeyRange.Between(coveredEntries[0].Key, remainingRange.Start);
+            Compare allCoveredGuard = Compare.ModRevision(coveredRange).Less(revision + 1);
+            await host.TransactAsync(Transaction.When(snapshotExistsGuard, allCoveredGuard).Then(Operation.Delete(coveredRange))).InPlace();
         }
         if (host.Reader.Count(keys.FailuresBetween(0, revision), revision: 0) > 0)
-            await host.TransactAsync(Transaction.When(hasSnapshot).Then(Operation.Delete(keys.FailuresBetween(0, revision)))).InPlace();
+            await host.TransactAsync(Transaction.When(snapshotExistsGuard).Then(Operation.Delete(keys.FailuresBetween(0, revision)))).InPlace();
     }
 
     // The condition that the checkpoint still has the revision that this replica saw. It fails if the object was deleted, or if this member alone
     // missed a write. In those cases, the revision could belong to another snapshot.
-    private static Compare CheckpointMatches(KeyValue checkpoint) =>
+    private static Compare CreateCheckpointGuard(KeyValue checkpoint) =>
         Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(checkpoint.ModRevision);
 
     private async Task WriteChunksAsync(KeyValue checkpoint, SerializedState state)
     {
         byte[] buffer = new byte[Math.Clamp(state.Length, 1, Math.Min(ChunkBytesMax, host.PayloadBytesMax))];
-        using Stream input = state.Open();
+        using Stream input = state.OpenRead();
         for (int index = 0; index == 0 || (long)index * buffer.Length < state.Length; index++)
         {
             int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
             byte[] key = keys.ChunkKey(checkpoint.ModRevision, index);
             ReadOnlyMemory<byte> chunk = ObjectValueEnvelope.Write(key, !host.KeepsOldValues, writer => writer.WriteBytes(buffer.AsSpan(0, length)));
-            await host.TransactAsync(Transaction.When(CheckpointMatches(checkpoint)).Then(Operation.Put(key, chunk))).InPlace();
+            await host.TransactAsync(Transaction.When(CreateCheckpointGuard(checkpoint)).Then(Operation.Put(key, chunk))).InPlace();
         }
     }
 
     // The commit is conditional: it fails if the keys that the approval was based on have changed.
     private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, long appliedRevision, Action<SnapshotHeader?> validate)
     {
-        byte[] firstChunk = keys.ChunkKey(header.Revision, 0);
+        byte[] firstChunkKey = keys.ChunkKey(header.Revision, 0);
         for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
         {
             // After a write, execution continues on the member's own threads. Switch to a read thread, so that the reads below do not block them.
             await new ReadThreadAwaitable(host.Node, default);
             long seenRevision = host.Signal.Revision;
-            SnapshotHeader? current = _reader.ReadHeader();
-            if (current?.Revision >= header.Revision)
+            SnapshotHeader? currentHeader = _reader.ReadHeader();
+            if (currentHeader?.Revision >= header.Revision)
                 return false;
-            if (host.Reader.Get(checkpoint.Key.Span)?.ModRevision != header.Revision || host.Reader.Get(firstChunk) is null)
+            if (host.Reader.Get(checkpoint.Key.Span)?.ModRevision != header.Revision || host.Reader.Get(firstChunkKey) is null)
                 break;
-            validate(current);
-            Transaction commit = Transaction.When(
-                    CheckpointMatches(checkpoint), Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
-                    Compare.ModRevision(keys.HeaderAndDeclarations).Less(seenRevision + 1),
+            validate(currentHeader);
+            Transaction commitTransaction = Transaction.When(
+                    CreateCheckpointGuard(checkpoint), Compare.Version(KeyRange.Single(firstChunkKey)).Greater(0),
+                    Compare.ModRevision(keys.HeaderAndDeclarationKeys).Less(seenRevision + 1),
                     Compare.ModRevision(keys.FailuresBetween(0, header.Revision)).Less(appliedRevision + 1))
                 .Then(GuardByEntryCount(
                     Operation.Put(keys.SnapshotHeaderKey.Start, header.Write(keys.SnapshotHeaderKey.Start.Span)),
                     Operation.Delete(keys.ChunksBefore(header.Revision))));
-            if ((await host.TransactAsync(commit).InPlace()).Succeeded)
+            if ((await host.TransactAsync(commitTransaction).InPlace()).Succeeded)
                 return true;
         }
         throw new RaftKvException(
@@ -166,7 +170,8 @@ internal sealed class SnapshotWriter(ObjectHostServices host, ObjectKeyLayout ke
     {
         if (host.PayloadBytesMax < EntryCountCheckPayloadBytesMin || host.Reader.Get(keys.EntryCounterKey.Start.Span) is not { } counter)
             return operations;
-        Compare isSameEntry = Compare.ModRevision(keys.EntryCounterKey).Equal(counter.ModRevision);
-        return [Operation.Nested(Transaction.When(isSameEntry, Compare.Version(keys.EntryCounterKey).NotEqual(counter.Version)).Else(operations))];
+        Compare counterUnchangedGuard = Compare.ModRevision(keys.EntryCounterKey).Equal(counter.ModRevision);
+        return [Operation.Nested(
+            Transaction.When(counterUnchangedGuard, Compare.Version(keys.EntryCounterKey).NotEqual(counter.Version)).Else(operations))];
     }
 }

@@ -39,7 +39,7 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
 
     /// <summary>The entries that the snapshot does not include, with the failures among them.</summary>
     public (ObjectLogEntry[] Entries, CommandPosition[] Failures) ReadLog() =>
-        reader.Read(view => (EntriesAfter(view, GetHeader(view)?.Revision ?? 0), ReadFailures(view, keys.Failures, 0)));
+        reader.Read(view => (EntriesAfter(view, GetHeader(view)?.Revision ?? 0), ReadFailures(view, keys.FailureKeys, 0)));
 
     /// <summary>Whether a starting replica would replay any command or migration.</summary>
     public bool HasCommandsToReplay() =>
@@ -48,13 +48,13 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     /// <summary>The schema and the declarations, with the revision at which they were read.</summary>
     public (KeyValue? Schema, KeyValue[] Declarations, long Revision) ReadDeclarations() => reader.Read(view =>
         (ReadPairs(view, keys.SchemaKey, RangeOptions.Default).FirstOrDefault(), ReadPairs(
-            view, keys.Declarations, RangeOptions.Default), view.Revision));
+            view, keys.DeclarationKeys, RangeOptions.Default), view.Revision));
 
     /// <summary>
     /// Returns a value that changes when a faulted replica may be able to resume: after a snapshot, a skipped command or a deletion.
     /// </summary>
     public (long, long, long) ReadRecoveryKeyRevisions() => reader.Read(view => (
-        ReadPairs(view, KeyRange.Between(keys.Failures.Start, keys.Declarations.Start), new RangeOptions { KeysOnly = true })
+        ReadPairs(view, KeyRange.Between(keys.FailureKeys.Start, keys.DeclarationKeys.Start), new RangeOptions { KeysOnly = true })
             .Select(static pair => pair.ModRevision).DefaultIfEmpty().Max(),
         ReadEntryCounter(view)?.CreateRevision ?? 0,
         ReadPairs(view, keys.SchemaKey, new RangeOptions { KeysOnly = true }).FirstOrDefault()?.CreateRevision ?? 0));
@@ -63,7 +63,7 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     public long ReadOrphanChunkRevision() => reader.Read(view =>
     {
         KeyRange snapshotChunks = keys.ChunksOf(GetHeader(view)?.Revision ?? 0);
-        return ReadPairs(view, keys.Chunks, new RangeOptions { KeysOnly = true }).Where(chunk => !snapshotChunks.Contains(chunk.Key.Span))
+        return ReadPairs(view, keys.ChunkKeys, new RangeOptions { KeysOnly = true }).Where(chunk => !snapshotChunks.Contains(chunk.Key.Span))
             .Select(static chunk => chunk.ModRevision).DefaultIfEmpty().Max();
     });
 
@@ -79,7 +79,8 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
         return new ObjectChangeBatch
         {
             Revision = view.Revision, Entries = entries, Header = header, IsFullLoad = true, State = header is null ? null : ReadState(view, header),
-            Failures = ReadFailures(view, keys.Failures, 0), OutcomeWatermarkRevision = GetOutcomeWatermark(view), HasDeclarationChanges = true,
+            FailedPositions = ReadFailures(view, keys.FailureKeys, 0), OutcomeWatermarkRevision = GetOutcomeWatermark(view),
+            HasDeclarationChanges = true,
         };
     }
 
@@ -94,7 +95,7 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
         List<CommandPosition> failures = [];
         SnapshotHeader? header = null;
         bool hasDeclarationChanges = false;
-        (long storedCount, long? outcomeWatermark) = (entryCount, null);
+        (long storedEntryCount, long? outcomeWatermark) = (entryCount, null);
         foreach (StoreChange change in batch.Changes)
         {
             ReadOnlySpan<byte> key = change.Current.Key.Span;
@@ -102,9 +103,9 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
             {
                 if (change.Kind == ChangeKind.Delete)
                     return null;
-                storedCount = change.Current.Version;
+                storedEntryCount = change.Current.Version;
             }
-            else if (keys.Declarations.Contains(key) || keys.SchemaKey.Contains(key))
+            else if (keys.DeclarationKeys.Contains(key) || keys.SchemaKey.Contains(key))
             {
                 hasDeclarationChanges = true;
             }
@@ -113,19 +114,19 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
             {
                 if (keys.SnapshotHeaderKey.Contains(key))
                     header = SnapshotHeader.Read(MvccQueries.ToPair(change.Current));
-                else if (keys.Entries.Contains(key))
+                else if (keys.EntryKeys.Contains(key))
                     entries.Add(ObjectLogEntry.Read(MvccQueries.ToPair(change.Current)));
-                else if (keys.Failures.Contains(key))
+                else if (keys.FailureKeys.Contains(key))
                     failures.AddRange(CommandFailureRecord.Read(MvccQueries.ToPair(change.Current)));
                 else if (keys.OutcomeWatermarkKey.Contains(key))
                     outcomeWatermark = CommandOutcomeWatermark.Read(MvccQueries.ToPair(change.Current));
             }
         }
-        return batch.Status == RevisionStatus.Compacted || entryCount + entries.Count != storedCount
+        return batch.Status == RevisionStatus.Compacted || entryCount + entries.Count != storedEntryCount
             ? null
             : new ObjectChangeBatch
             {
-                Revision = batch.NextRevision - 1, Entries = entries, Header = header, Failures = failures,
+                Revision = batch.NextRevision - 1, Entries = entries, Header = header, FailedPositions = failures,
                 OutcomeWatermarkRevision = outcomeWatermark,
                 HasDeclarationChanges = hasDeclarationChanges,
             };
@@ -135,23 +136,24 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     private ObjectChangeBatch? ReadChangesFromCurrentKeys(MvccReadTransaction view, long appliedRevision, long entryCount)
     {
         ObjectLogEntry[] entries = EntriesAfter(view, appliedRevision);
-        KeyValue? counter = ReadEntryCounter(view);
-        bool wasDeleted = entryCount > 0 && counter?.CreateRevision > appliedRevision;
-        return wasDeleted || entryCount + entries.Length != (counter?.Version ?? 0)
+        KeyValue? entryCounter = ReadEntryCounter(view);
+        bool wasDeleted = entryCount > 0 && entryCounter?.CreateRevision > appliedRevision;
+        return wasDeleted || entryCount + entries.Length != (entryCounter?.Version ?? 0)
             ? null
             : new ObjectChangeBatch
             {
-                Revision = view.Revision, Entries = entries, Header = GetHeader(view), Failures = ReadFailures(view, keys.Failures, appliedRevision),
+                Revision = view.Revision, Entries = entries, Header = GetHeader(view),
+                FailedPositions = ReadFailures(view, keys.FailureKeys, appliedRevision),
                 OutcomeWatermarkRevision = GetOutcomeWatermark(view), HasDeclarationChanges = true,
             };
     }
 
-    private static CommandPosition[] ReadFailures(MvccReadTransaction view, KeyRange range, long after) =>
-        [.. ReadPairs(view, range, new RangeOptions { ModRevisionMin = after + 1 }).SelectMany(CommandFailureRecord.Read)];
+    private static CommandPosition[] ReadFailures(MvccReadTransaction view, KeyRange range, long afterRevision) =>
+        [.. ReadPairs(view, range, new RangeOptions { ModRevisionMin = afterRevision + 1 }).SelectMany(CommandFailureRecord.Read)];
 
     private ObjectLogEntry[] EntriesAfter(MvccReadTransaction view, long revision) =>
     [
-        .. ReadPairs(view, keys.Entries, new RangeOptions { ModRevisionMin = revision + 1 })
+        .. ReadPairs(view, keys.EntryKeys, new RangeOptions { ModRevisionMin = revision + 1 })
             .OrderBy(static pair => pair.ModRevision).Select(ObjectLogEntry.Read),
     ];
 
@@ -167,7 +169,7 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     {
         List<ReadOnlyMemory<byte>> chunks = [];
         while (ReadPairs(view, KeyRange.Single(keys.ChunkKey(header.Revision, chunks.Count)), RangeOptions.Default) is [var pair])
-            chunks.Add(ObjectValueEnvelope.Open(pair).ReadBytes());
+            chunks.Add(ObjectValueEnvelope.OpenBodyReader(pair).ReadBytes());
         SerializedState state = header.IsCompressed ? new SerializedState(chunks).Decompress() : new SerializedState(chunks);
         return header.Hash.Span.SequenceEqual(state.Hash.Span)
             ? state
@@ -176,5 +178,5 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     }
 
     private static KeyValue[] ReadPairs(MvccReadTransaction view, KeyRange range, RangeOptions options) =>
-        MvccQueries.ToPairs(view.Range(MvccQueries.Range(range, options)).Items);
+        MvccQueries.ToPairs(view.Range(MvccQueries.CreateRangeQuery(range, options)).Items);
 }

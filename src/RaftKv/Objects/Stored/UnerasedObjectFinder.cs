@@ -18,16 +18,18 @@ internal static class UnerasedObjectFinder
     private static IEnumerable<string> EnumerateObjectNames(StoreReader reader)
     {
         KeyRange allObjectKeys = KeyRange.Prefix(ObjectKeyLayout.RootPrefix);
-        for (KeyRange rest = allObjectKeys; reader.ReadPage(rest, revision: 0, limit: 1, keysOnly: true).Items is [var first, ..];)
+        for (KeyRange remainingRange = allObjectKeys; reader.ReadPage(remainingRange, revision: 0, limit: 1, keysOnly: true)
+            .Items is [var firstPair, ..];)
         {
-            int length = first.Key.Span[allObjectKeys.Start.Length..].IndexOf((byte)'/');
+            int length = firstPair.Key.Span[allObjectKeys.Start.Length..].IndexOf((byte)'/');
             if (length < 0)
             {
-                rest = rest.After(first.Key);
+                remainingRange = remainingRange.After(firstPair.Key);
                 continue;
             }
-            yield return Encoding.UTF8.GetString(first.Key.Span.Slice(allObjectKeys.Start.Length, length));
-            rest = KeyRange.Between(KeyRange.Prefix(first.Key[..(allObjectKeys.Start.Length + length + 1)]).End!.Value, allObjectKeys.End!.Value);
+            yield return Encoding.UTF8.GetString(firstPair.Key.Span.Slice(allObjectKeys.Start.Length, length));
+            remainingRange = KeyRange.Between(
+                KeyRange.Prefix(firstPair.Key[..(allObjectKeys.Start.Length + length + 1)]).End!.Value, allObjectKeys.End!.Value);
         }
     }
 
@@ -36,11 +38,12 @@ internal static class UnerasedObjectFinder
         try
         {
             ObjectKeyLayout keys = new(name);
-            for (KeyRange rest = keys.EntriesUpTo(revision); reader.ReadPage(rest, 0, EntriesPerPage, keysOnly: false).Items is [.., var last] page;)
+            for (KeyRange remainingRange = keys.EntriesUpTo(revision); reader.ReadPage(remainingRange, 0, EntriesPerPage, keysOnly: false)
+                .Items is [.., var lastPair] page;)
             {
                 if (page.Any(entry => entry.ModRevision < revision && !ObjectLogEntry.Read(entry).IsCheckpoint))
                     return true;
-                rest = rest.After(last.Key);
+                remainingRange = remainingRange.After(lastPair.Key);
             }
             return new StoredObjectReader(reader, keys).ReadOrphanChunkRevision() is > 0 and var orphanRevision && orphanRevision < revision;
         }

@@ -42,7 +42,7 @@ internal sealed class OutcomeStory : IDisposable
         {
             Seed = seed,
             Members = 3,
-            Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
+            Formats = SimulatedBuilds.Formats(SimulatedBuilds.LastBuild, 1, SimulatedBuilds.KeyValueFormatMax),
             OpenMachine = (_, directory) => new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         });
         SimulatedBackupTarget target = new(_cluster.Random.Fork("target"));
@@ -224,7 +224,7 @@ internal sealed class OutcomeStory : IDisposable
     private IEnumerable<int> FindDisputedAfterSnapshot(KeyValueStore store)
     {
         long snapshot = Await(_cluster, store.GetAsync(Keys.SnapshotHeaderKey.Start)) is { } header ? SnapshotHeader.Read(header).Revision : 0;
-        return Await(_cluster, store.RangeAsync(Keys.Entries)).Items.Where(entry => entry.ModRevision > snapshot)
+        return Await(_cluster, store.RangeAsync(Keys.EntryKeys)).Items.Where(entry => entry.ModRevision > snapshot)
             .SelectMany(static entry => ObjectLogEntry.Read(entry).Commands)
             .Select(static command => ((Posting)new JournalBuild(IsFixed: true).ReadCommand(command.Span)).Id)
             .Where(id => _calls[id].Kind == PostingKind.Disputed);

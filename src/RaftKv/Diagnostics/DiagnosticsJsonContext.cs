@@ -8,4 +8,4 @@ namespace RaftKv.Diagnostics;
     RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
 [JsonSerializable(typeof(ClusterFacts))]
 [JsonSerializable(typeof(MemberFacts))]
-internal sealed partial class FactsJson : JsonSerializerContext;
+internal sealed partial class DiagnosticsJsonContext : JsonSerializerContext;

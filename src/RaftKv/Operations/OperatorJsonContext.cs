@@ -6,4 +6,4 @@ namespace RaftKv.Operations;
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(OperatorRequest))]
 [JsonSerializable(typeof(OperatorResponse))]
-internal sealed partial class OperatorJson : JsonSerializerContext;
+internal sealed partial class OperatorJsonContext : JsonSerializerContext;
