@@ -35,7 +35,8 @@ public sealed class SnapshotTests
     [Fact]
     public void A_follower_with_a_slow_disk_needs_no_second_snapshot_and_its_writes_get_results()
     {
-        SimulatedCluster cluster = ClusterOf(seed: 1, out SimulatedNode leader);
+        // The timeout allows for lost messages on top of the slow flushes.
+        SimulatedCluster cluster = ClusterOf(seed: 1, out SimulatedNode leader, requestTicks: 150);
         SimulatedNode slow = cluster.Nodes.First(node => node != leader);
         slow.Crash();
         Write(cluster, leader, 200);
@@ -212,7 +213,7 @@ public sealed class SnapshotTests
         Assert.All(cluster.Nodes, node => Assert.Equal(Commands(cluster.Nodes[0]), Commands(node)));
     }
 
-    private static SimulatedCluster ClusterOf(ulong seed, out SimulatedNode leader, int members = 3)
+    private static SimulatedCluster ClusterOf(ulong seed, out SimulatedNode leader, int members = 3, int requestTicks = 50)
     {
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
@@ -221,6 +222,7 @@ public sealed class SnapshotTests
             OpenMachine = (_, directory) => new TravellingList(directory, commandsPerCheckpoint: 10),
             LogBytesKeptMax = 1024,
             ReleaseEntriesMin = 8,
+            RequestTicks = requestTicks,
         });
         cluster.RunUntil(() => cluster.Leader is { } now && Members(now).Incarnations.Length == members
             && now.Driver!.Status.Commit >= now.Driver.Status.ConfigurationIndex);
