@@ -61,7 +61,8 @@ public static class AzureBlobBackupTarget
         catch (Exception error) when (error is FormatException or ArgumentException)
         {
             // The SDK's message may quote a part of the secret.
-            throw new ArgumentException($"This URL needs a connection string in {ConnectionStringVariable}. It is missing or malformed.");
+            throw new ArgumentException(
+                $"This URL needs a connection string in {ConnectionStringVariable}, but that variable is missing or malformed.");
         }
     }
 }

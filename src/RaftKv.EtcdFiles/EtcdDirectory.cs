@@ -131,7 +131,7 @@ public sealed class EtcdDirectory : IDisposable
         }
         // The membership is rebuilt by replaying the log from this point, so the log must have no gap.
         if (log.FirstIndex > (membershipBaseline?.Index ?? 0) + 1)
-            throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: files before that are missing. {MissingFilesAdvice}");
+            throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: the earlier log files are missing. {MissingFilesAdvice}");
         EtcdDirectory directory = new(database, meta, log, membershipBaseline?.Members ?? new EtcdMembership());
         directory.ReplayMembership(membershipBaseline?.Index ?? 0, storedMembers, hasMembers, logFolder);
         if (directory.Members.V2Keys.FirstKey is { } key)

@@ -99,9 +99,10 @@ public static class JobExtensions
                 $"The job name '{name}' is invalid. Use 1 to {NameLengthMax} ASCII letters, digits, hyphens, underscores and dots.", nameof(name));
         }
         if (!Enum.IsDefined(missed))
-            throw new ArgumentOutOfRangeException(nameof(missed), missed, $"The job '{name}' needs MissedRuns.RunOnce or MissedRuns.RunAll.");
+            throw new ArgumentOutOfRangeException(
+                nameof(missed), missed, $"The job '{name}' has an invalid setting for missed runs. Use MissedRuns.RunOnce or MissedRuns.RunAll.");
         if (timeout < TimeSpan.FromMilliseconds(1) || timeout > TimeSpan.FromDays(30))
-            throw new ArgumentException($"The job '{name}' has the timeout {timeout:c}. Use 1 ms to 30 days, or null for no limit.");
+            throw new ArgumentException($"The job '{name}' has an invalid timeout of {timeout:c}. Use 1 ms to 30 days, or null for no limit.");
         return JobSchedule.TryCreate(definition, out JobSchedule? schedule, out string? error)
             ? new JobDefinition(name, schedule, missed, timeout)
             : throw new ArgumentException($"The job '{name}' has an invalid schedule. {error}");

@@ -232,7 +232,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram)
     {
         if (datagram.Length > IRaftNode.DatagramBytesMax)
-            throw new ArgumentException($"A datagram may have at most {IRaftNode.DatagramBytesMax} bytes.", nameof(datagram));
+            throw new ArgumentException($"The datagram is too large. Send at most {IRaftNode.DatagramBytesMax} bytes.", nameof(datagram));
         _runtime.Host.Transport.SendDatagram(to, Group, datagram);
         _runtime.Host.Transport.Flush();
     }

@@ -40,7 +40,7 @@ internal sealed class ExtractedBackupFile : IDisposable
         if (name is { IsFull: false })
         {
             throw new IOException(
-                $"{displayName} holds only changes, and is not a full backup. Specify a .full file, or verify the whole backup chain "
+                $"{displayName} holds only changes, so it is not a full backup. Specify a .full file, or verify the whole backup chain "
                 + $"with raftkv snapshot status {System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(path))}");
         }
         using FileStream file = File.OpenRead(path);

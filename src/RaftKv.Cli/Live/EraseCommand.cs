@@ -84,7 +84,8 @@ internal static class EraseCommand
             [.. status[ErasureStatusJsonWriter.FormerMembersProperty]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
         string[] chosenIds = members == "all" ? formerMemberIds : members.Split(',', StringSplitOptions.TrimEntries);
         if (chosenIds.Except(formerMemberIds).FirstOrDefault() is { } unknownId)
-            throw new IOException($"'{unknownId}' is not the ID of a member that has left. Run raftkv erase --status to list them.");
+            throw new IOException(
+                $"'{unknownId}' is not the ID of a member that has left. Run raftkv erase --status to list the members that have left.");
         if (chosenIds.Length == 0)
             return status;
         output.Confirm(

@@ -17,7 +17,7 @@ internal static class KeyTextConverter
         }
         catch (FormatException)
         {
-            throw new IOException($"With --hex, a key must be pairs of hexadecimal digits, and '{text}' is not.");
+            throw new IOException($"With --hex, a key must be pairs of hexadecimal digits, such as 6b6579, but the key is '{text}'.");
         }
     }
 

@@ -31,7 +31,7 @@ internal static class AuthTokenFlagParser
             PrivateKeyFile = options.GetValueOrDefault("priv-key"),
             PublicKeyFile = options.GetValueOrDefault("pub-key"),
             TimeToLive = GoFlagParser.ParseDuration(options.GetValueOrDefault("ttl", "5m"))
-                ?? throw new SettingsException($"--auth-token has the ttl \"{options["ttl"]}\", which is not a duration"),
+                ?? throw new SettingsException($"--auth-token has the ttl \"{options["ttl"]}\", which is not a duration; use a value such as 5m"),
         };
     }
 }

@@ -60,7 +60,7 @@ internal sealed record ClientListenAddress(EndPoint Address, bool IsSecure, stri
         }
         catch (ArgumentOutOfRangeException)
         {
-            throw new SettingsException($"the path of a unix socket must have 1 to about 100 bytes; use a different path than {url}");
+            throw new SettingsException($"the unix socket path in {url} is empty or too long; the limit is about 100 bytes");
         }
     }
 }

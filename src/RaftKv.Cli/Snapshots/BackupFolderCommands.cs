@@ -50,12 +50,13 @@ internal sealed class BackupFolderCommands
         output.Report(format, summary, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
             + $"{range.LastRevision}, saved from {FormatTime(range.FirstTime)} to {FormatTime(range.LastTime)}").Concat(report.Defects));
         if (report.Ranges.Count == 0)
-            throw new IOException($"{UrlRedactor.Redact(folder)} is a directory, and holds no backup that can be restored.");
+            throw new IOException(
+                $"{UrlRedactor.Redact(folder)} is a directory, but it holds no backup to restore. Specify another folder or a snapshot file.");
         if (report.Defects.Count > 0)
         {
             throw new IOException(
-                $"{UrlRedactor.Redact(folder)} has files that are damaged or missing, or need another encryption key. The listed revisions can be "
-                + "restored without those files.");
+                $"{UrlRedactor.Redact(folder)} has missing files, damaged files, or files that need another encryption key. "
+                + "The listed revisions can be restored without those files.");
         }
     }
 
@@ -119,13 +120,14 @@ internal sealed class BackupFolderCommands
         {
             return Array.Find<Option>(
                 [_revisionOption, _timeOption, _historyOption], option => parsed.GetResult(option) is not null) is { } specifiedOption
-                ? throw new SettingsException($"{specifiedOption.Name} applies only to a backup folder, and {source.Location} is not a backup folder")
+                ? throw new SettingsException(
+                    $"{specifiedOption.Name} applies only to a backup folder, but {source.Location} is not a backup folder; remove the option")
                 : null;
         }
         if (parsed.GetValue(_revisionOption) <= 0)
             throw new SettingsException("--revision must be 1 or more");
         if (parsed.GetValue(_revisionOption) is not null && parsed.GetValue(_timeOption) is not null)
-            throw new SettingsException("give either --revision or --time");
+            throw new SettingsException("give either --revision or --time, not both");
         RestoreOptions options = new()
         {
             Folder = source.Location,

@@ -108,7 +108,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
             {
                 throw new IOException(
                     $"{UrlRedactor.RedactUrl(parsed.GetValue(_fileArgument)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
-                    + "raftkv salvage copies what is readable.", failure);
+                    + "if you have none, run raftkv salvage to recover the readable data.", failure);
             }
         });
         return keys.AddTo(command);
@@ -127,7 +127,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
                 : $"{specifiedOption.Name} is for applications; add --embedded");
         }
         if (parsed.GetValue(_revisionBumpOption) is < 0 or > RevisionBumpMax)
-            throw new SettingsException($"--bump-revision must be 0 to {RevisionBumpMax}");
+            throw new SettingsException($"--bump-revision must be between 0 and {RevisionBumpMax}");
         if (parsed.GetValue(_nodeIdOption) <= 0)
             throw new SettingsException("--node-id must be 1 or more");
     }

@@ -114,7 +114,8 @@ internal static class SnapshotCommands
         using StoreBackupFile file = new(backup);
         CheckReport report = StoreInspector.Check(file, progress => output.ShowProgress("checking", progress.Done, progress.Total));
         if (!report.IsClean)
-            throw new IOException($"{backup} is damaged: {report.Defects[0]}. Take another backup; raftkv salvage copies what is readable.");
+            throw new IOException(
+                $"{backup} is damaged: {report.Defects[0]}. Take another backup, or run raftkv salvage to recover the readable data.");
         StoreInspection store = StoreInspector.Inspect(file);
         return new JsonObject
         {

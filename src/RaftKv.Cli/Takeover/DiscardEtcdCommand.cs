@@ -40,7 +40,7 @@ internal static class DiscardEtcdCommand
             string? walDirectory = parsed.GetValue(walDirOption);
             string etcdMemberPath = DataDirectoryLayout.MemberPath(directory);
             if (!EtcdDirectory.Exists(directory))
-                throw new IOException($"{etcdMemberPath} holds no files of etcd; there is nothing to remove.");
+                throw new IOException($"{etcdMemberPath} holds no etcd files; there is nothing to remove.");
             if (MemberIdentityFile.Read(directory) is not { } identity || !DataDirectoryLayout.IsStore(DataDirectoryLayout.StorePath(directory)))
             {
                 throw new IOException(

@@ -123,7 +123,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         {
             throw new IOException(
                 $"etcd's data cannot be converted in {_dataDirectory} ({e.Message.TrimEnd('.')}); make sure that the directory is writable and has "
-                + "as much free space as the database takes, and start again. The files of etcd were not changed.", e);
+                + "as much free space as the database takes, and start again. The etcd files were not changed.", e);
         }
     }
 

@@ -60,7 +60,7 @@ internal static class ExportCommand
                 + "snapshot restore.");
         }
         MemberIdentity identity = MemberIdentityFile.Read(directory)
-            ?? throw new IOException($"{directory} holds no member: there is no {MemberIdentityFile.Name} in it.");
+            ?? throw new IOException($"{directory} holds no member: {MemberIdentityFile.Name} is missing. Specify a server's data directory.");
         if (EtcdFileChangeDetector.MayBeNewerThanStore(directory, null))
         {
             throw new IOException($"The etcd files in {directory} have changed since RaftKv imported them, and an export would lose the changes. To "

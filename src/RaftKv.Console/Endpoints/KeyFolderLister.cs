@@ -21,7 +21,7 @@ internal sealed class KeyFolderLister(KeyValueStore store, ConfidentialKeys hidd
         if (afterKey.Length > 0 && !afterKey.AsSpan().StartsWith(prefix))
         {
             throw new BadHttpRequestException(
-                "The key at which the next page should start does not begin with the requested prefix. Reload the list.");
+                "The start key of the next page is outside the requested prefix. Reload the list.");
         }
         List<KeyResponse> keys = [];
         List<FolderDto> folders = [];

@@ -117,7 +117,7 @@ public sealed class BoltFile : IDisposable
         {
             int bytesRead = RandomAccess.Read(_handle, destination, offset);
             if (bytesRead == 0)
-                throw new EtcdFileException(Path, offset, "ends before its last page, so it is incomplete. Copy it again.");
+                throw new EtcdFileException(Path, offset, "is incomplete: the end of the file is missing. Copy it again.");
             destination = destination[bytesRead..];
             offset += bytesRead;
         }

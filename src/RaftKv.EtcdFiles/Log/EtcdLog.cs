@@ -122,7 +122,7 @@ public sealed class EtcdLog
             if (files.Keys[index] != files.Keys[index - 1] + 1)
             {
                 throw new EtcdFileException(
-                    files.Values[index], "does not follow the file before it: a file in between is missing. Restore that file.");
+                    files.Values[index], "does not continue the previous log file: a file in between is missing. Restore that file.");
             }
         }
         return [.. files.Values];

@@ -116,7 +116,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         if (length < 0 || file.Length % SectorBytes != DigestBytes)
         {
             throw new EtcdFileException(
-                path, "has no digest at its end: it is incomplete, or is a copied database. Save it again, or add --skip-hash-check.");
+                path, "has no digest at its end: it is either an incomplete snapshot or a copied database. Save it again, or add --skip-hash-check.");
         }
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] buffer = new byte[BufferBytes];

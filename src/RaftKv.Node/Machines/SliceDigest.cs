@@ -18,9 +18,9 @@ public readonly struct SliceDigest
     public SliceDigest(ReadOnlyMemory<byte> digest, ReadOnlyMemory<byte> next)
     {
         if (digest.Length is < 1 or > BytesMax)
-            throw new ArgumentException($"A digest must have 1 to {BytesMax} bytes, but this one has {digest.Length}.", nameof(digest));
+            throw new ArgumentException($"A digest must be 1 to {BytesMax} bytes long, but its length is {digest.Length}.", nameof(digest));
         if (next.Length > NextBytesMax)
-            throw new ArgumentException($"A slice position may have up to {NextBytesMax} bytes, but this one has {next.Length}.", nameof(next));
+            throw new ArgumentException($"A slice position must not exceed {NextBytesMax} bytes, but its length is {next.Length}.", nameof(next));
         (Digest, Next) = (digest, next);
     }
 

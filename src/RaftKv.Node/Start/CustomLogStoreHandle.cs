@@ -119,7 +119,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
     private WriteAheadLog Reopen() =>
         WriteAheadLog.OpenExisting(_store!, _root)
         ?? throw new StorageFailedException(
-            $"The log store {Name} does not return what it has just flushed: the log was empty when it was read back.");
+            $"The log store {Name} lost data that it had just flushed: the log was empty when it was read back.");
 
     private void VerifyOwnership(NodeIdentity? identity)
     {

@@ -36,7 +36,7 @@ internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, boo
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^sizeof(uint))) != Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))))
         {
             throw new StorageCorruptException(Path.Combine(directory.Path, name), 0,
-                "the file that records which data directory owns the log is damaged");
+                "the log's owner file, which identifies its data directory, is damaged");
         }
         string path = Encoding.UTF8.GetString(bytes.AsSpan(FixedBytes..^sizeof(uint)));
         return new LogOwnerFile(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Magic.Length)), path, name == Name);

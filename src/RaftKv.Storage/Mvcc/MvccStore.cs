@@ -278,7 +278,7 @@ public sealed class MvccStore : IDisposable
     internal static void CheckLimits(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (key.Length == 0 || key.Length > KeyBytesMax)
-            throw new ArgumentException($"The key has {key.Length} bytes, but must have 1 to {KeyBytesMax} bytes.", nameof(key));
+            throw new ArgumentException($"The key has {key.Length} bytes, but must be 1 to {KeyBytesMax} bytes long.", nameof(key));
         if (value.Length > ValueBytesMax)
             throw new ArgumentException($"The value has {value.Length} bytes, but the limit is {ValueBytesMax} bytes.", nameof(value));
     }

@@ -228,7 +228,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         if (name.Length is 0 or > MvccStore.BlobNameBytesMax)
-            throw new ArgumentException($"A blob's name must have 1 to {MvccStore.BlobNameBytesMax} bytes.", nameof(name));
+            throw new ArgumentException($"A blob's name must be 1 to {MvccStore.BlobNameBytesMax} bytes long.", nameof(name));
         _owner.BlobWriter.PutBlob(_transaction, name, value);
     }
 

@@ -37,7 +37,7 @@ internal static class StoreFile
     public static MetaPage ReadMeta(IStorageFile file)
     {
         if (file.Length < PageFile.MetaAreaBytes)
-            throw new StorageCorruptException(file.Name, 0, $"the file has {file.Length} bytes, too few for a store");
+            throw new StorageCorruptException(file.Name, 0, $"the file is too small to be a store ({file.Length} bytes)");
         MetaPage? newest = null;
         Span<byte> bytes = stackalloc byte[MetaPage.SizeBytes];
         for (int slot = 0; slot < 2; slot++)

@@ -96,7 +96,7 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
     public void CompareRange(long groupId, long firstIndex, long lastIndex, int readLimit = int.MaxValue)
     {
         if (FindDifference(groupId, GetGroup(groupId), firstIndex, lastIndex, readLimit) is { } difference)
-            throw new LogStoreFaultException($"The store does not return what it was given: {difference}.", null);
+            throw new LogStoreFaultException($"The store returned data that differs from what was written: {difference}.", null);
     }
 
     public void Dispose()

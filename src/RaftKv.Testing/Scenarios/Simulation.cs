@@ -66,7 +66,7 @@ public sealed class Simulation(Func<Workload> workload)
         if (undecidedCount > 1 + ((last - first) / RunsPerUndecided))
         {
             throw new SimulationException(
-                $"The checks of {undecidedCount} runs reached their search limit without a verdict, so these runs prove nothing.");
+                $"The results of {undecidedCount} runs are inconclusive, because their checks reached the search limit.");
         }
     }
 

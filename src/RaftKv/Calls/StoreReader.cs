@@ -138,7 +138,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
         catch (Exception error) when (error is CompactedException or RaftKvException && DroppedValueDetector.HasChangedKeys(result!))
         {
-            throw new RaftKvException($"The write has happened, but its response is lost. {error.Message}", WriteOutcome.Applied, inner: error)
+            throw new RaftKvException($"The write was applied, but its response was lost. {error.Message}", WriteOutcome.Applied, inner: error)
             {
                 Error = RaftKvError.AnswerTooLarge,
             };

@@ -63,7 +63,7 @@ internal sealed class DecryptingStream : SequentialStream
     public void RequireEnd()
     {
         if (_cipher is not null && Read(stackalloc byte[1]) > 0)
-            throw new InvalidDataException("it has data after its end");
+            throw new InvalidDataException("it has unexpected data after its end marker");
     }
 
     protected override void Dispose(bool disposing)

@@ -91,7 +91,7 @@ internal sealed class ConfigFileReader
         catch (InvalidOperationException)
         {
             // YamlDotNet's scanner throws this for an unclosed bracket.
-            throw new SettingsException($"{_path} is neither YAML nor JSON; look for a bracket that is not closed");
+            throw new SettingsException($"{_path} is not valid YAML or JSON; look for a bracket that is not closed");
         }
     }
 
@@ -133,7 +133,7 @@ internal sealed class ConfigFileReader
                 ?? throw new YamlException(position, position, "a key is not text; does the file contain an unexpanded {{ }} template?");
             object value = Parse(parser, depth);
             if (IsSecuritySection(key) && settings.GetValueOrDefault(key) is Dictionary<string, object> && !inheritedKeys.Remove(key))
-                throw new YamlException(position, position, $"{key} appears twice, and the first one would be ignored; merge them");
+                throw new YamlException(position, position, $"{key} appears twice, so its first value would be ignored; merge them");
             if (key != "<<")
                 settings[key] = value;
             foreach (Dictionary<string, object> mergedMapping in (key == "<<" ? value as List<object> ?? [value] : [])

@@ -43,7 +43,7 @@ internal static class TlsKeyImporter
             catch (CryptographicException machineError)
             {
                 throw new CryptographicException(
-                    $"Windows accepts the key of {certificate.Subject} neither in the user's key store ({userError.Message}) nor in the machine's "
+                    $"Windows cannot import the key of {certificate.Subject} into the user's key store ({userError.Message}) or the machine's "
                     + $"({machineError.Message}). Load the user profile: WEBSITE_LOAD_USER_PROFILE=1 on App Service, "
                     + "or \"Load User Profile\" in IIS.",
                     machineError);

@@ -37,7 +37,8 @@ internal sealed class HttpDialer(string clusterId)
             _workingVariants[address] = variant;
             return openedTunnel;
         }
-        throw new IOException("its port responds to neither HTTP nor HTTPS, or requires a client certificate");
+        throw new IOException(
+            "HTTP and HTTPS requests to its port both failed; check the port number, and whether the port requires a client certificate");
     }
 
     // Returns null if the port does not support this combination. Each stream has its own socket, so a dead socket is never reused.

@@ -45,7 +45,7 @@ internal sealed class StoreFileBuilder : IDisposable
             DumpEntry entry = DumpEntry.Take(ref entries);
             if (CurrentTreeId == DumpEntry.EndMarker || entry.TreeId < CurrentTreeId
                 || entry.TreeId is > MvccTreeId.Blobs and not DumpEntry.EndMarker)
-                throw new InvalidDataException($"an entry of tree {entry.TreeId} follows one of tree {CurrentTreeId}");
+                throw new InvalidDataException($"the entries are out of order: tree {entry.TreeId} follows tree {CurrentTreeId}");
             if (entry.TreeId > CurrentTreeId)
                 EndTree();
             CurrentTreeId = entry.TreeId;

@@ -33,7 +33,7 @@ public static class StoreSalvage
         ArgumentNullException.ThrowIfNull(damaged);
         ArgumentNullException.ThrowIfNull(target);
         if (target.Exists(MvccStore.FileName))
-            throw new ArgumentException($"{target.Path} holds a store already.", nameof(target));
+            throw new ArgumentException($"{target.Path} already holds a store. Specify an empty directory.", nameof(target));
         var initialLosses = new List<StoreSalvageLoss>();
         using UncompressedStoreDirectory uncompressedDirectory = UncompressedStoreDirectory.Open(
             damaged, (damage, tree) => initialLosses.Add(CreateBlockLoss(damage, tree)));

@@ -61,7 +61,7 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
         if (!fromReserve || pageCount > AvailablePages)
         {
             throw new StorageFullException(
-                $"{file.Name}: the device has no room for {pageCount} more pages, in addition to the space reserved for deletions.");
+                $"{file.Name}: the device has no room for {pageCount} more pages without using the space reserved for deletions.");
         }
     }
 

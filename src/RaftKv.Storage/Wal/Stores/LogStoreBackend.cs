@@ -195,7 +195,7 @@ internal sealed class LogStoreBackend : ILogBackend
             if (header.Type == RecordType.Repair || (header.Flags & RecordFlags.Compressed) != 0)
             {
                 throw new ArgumentException(
-                    "A custom log store does not support repairs, or batches that another log has compressed.", nameof(batch));
+                    "A custom log store does not support repairs, and cannot accept batches compressed by another log.", nameof(batch));
             }
             if (!changedGroups.TryGetValue(header.GroupId, out LogStoreGroupState? group))
                 changedGroups[header.GroupId] = group = CopyForUpdate(header.GroupId);

@@ -22,7 +22,7 @@ internal sealed class LogStoreScanner(GuardedLogStore store)
             return null;
         (byte version, long identity, long[] groupIds) = LogStoreCodec.ReadManifest(record)
             ?? throw new StorageCorruptException(
-                store.Name, 0, $"the list of groups, the hard state of group {LogStoreCodec.ManifestGroupId}, is damaged");
+                store.Name, 0, $"the list of groups (stored as the hard state of group {LogStoreCodec.ManifestGroupId}) is damaged");
         if (version == LogStoreCodec.Version)
             return (identity, groupIds);
         string description = $"the log has format {version}, but this version reads format {LogStoreCodec.Version}";

@@ -47,8 +47,8 @@ internal sealed class MemberFailureChecker(SimulatedCluster cluster, FaultTracke
                 break;
             case StateMachineEventKind.Diverged when !faultTracker.IsDamaged(node.Id):
                 throw new SimulationException(
-                    $"Member {node.Id} was told that its state differs from the majority's, although the simulation injected no fault into it. Check "
-                    + "that the state machine is deterministic.");
+                    $"Member {node.Id} was notified that its state differs from the majority's, although the simulation injected no "
+                    + "fault into it. Check that the state machine is deterministic.");
             case StateMachineEventKind.Damaged when !faultTracker.IsDamaged(node.Id):
                 throw new SimulationException($"Member {node.Id} reported corrupt state that the simulation did not cause. Look for a bug in how the "
                     + "state is stored or verified.");

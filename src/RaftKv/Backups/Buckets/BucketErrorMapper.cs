@@ -14,7 +14,7 @@ internal static class BucketErrorMapper
     {
         (_, "NoSuchKey" or "BlobNotFound") => new FileNotFoundException($"{action}: the file does not exist."),
         (_, "InvalidObjectState" or "BlobArchived" or "BlobBeingRehydrated") => new InvalidDataException(
-            $"it is in an archive tier ({code}). Exclude the backups from lifecycle rules that archive; to read this file, rehydrate it"),
+            $"it is in an archive tier ({code}). Rehydrate the file to read it, and exclude the backups from archiving lifecycle rules"),
         (429 or 503, _) => new IOException($"{action}: the service is throttling requests or is unavailable ({status} {code})."),
         (408 or (>= 500 and not 501), _) or (_, "RequestTimeout") => new IOException($"{action}: the service responded with {status} {code}."),
         _ => new TargetRefusedException($"{action}: {Explain(status, code)}"),

@@ -48,7 +48,8 @@ internal sealed class BackupReader
     public static IBackupTarget ResolveTarget(string? folder, IBackupTarget? target) =>
         target ?? (BucketUrl.IsBucketUrl(folder)
             ? BucketUrl.Open(folder)
-            : new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder))));
+            : new FolderTarget(folder ?? throw new ArgumentException(
+                "No backup location is configured. Specify a folder or a target.", nameof(folder))));
 
     /// <summary>Returns a reader that also has the given keys.</summary>
     public BackupReader WithKeys(BackupKeyRing keys) => new(this, Keys.Union(keys));

@@ -163,16 +163,18 @@ internal sealed class BackupJob
         string? defect = findDefect?.Invoke();
         CloseView();
         if (defect is not null)
-            throw new IOException($"{name} is not kept, because {defect}. {await TryDeleteAsync(name).InPlace()}".TrimEnd());
+            throw new IOException($"{name} was rejected, because {defect}. {await TryDeleteAsync(name).InPlace()}".TrimEnd());
         try
         {
-            using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException($"{name} was written to {_target}, but is not there.");
+            using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException(
+                $"{name} was written to {_target}, but could not be found there afterward.");
             foreach (ReadOnlyMemory<byte> _ in BackupFileCodec.Read(name, file, _keys))
                 ReportProgress();
         }
         catch (InvalidDataException damage)
         {
-            throw new IOException($"{name} was read back, and {damage.Message}. {await TryDeleteAsync(name).InPlace()}".TrimEnd(), damage);
+            throw new IOException(
+                $"{name} failed verification when it was read back: {damage.Message}. {await TryDeleteAsync(name).InPlace()}".TrimEnd(), damage);
         }
     }
 

@@ -16,7 +16,8 @@ internal static class BackupKeyValidator
         if (!keys.CanRead(state.KeyId) && (keys.IsEmpty || (await job.ListFiles()).Any(static name => BackupFileName.Parse(name) is not null)))
         {
             throw new IOException(
-                $"{DescribeMissingKey(state, keys)} Nothing is saved or deleted until the leader has that key as its key or previous key.");
+                $"{DescribeMissingKey(state, keys)} Nothing is saved or deleted until you configure that key on the leader, as the "
+                + "current or previous key.");
         }
         return state.KeyId == keys.CurrentId ? state : state with { KeyId = keys.CurrentId, HasMixedKeys = state.LastChangeFile is not null };
     }

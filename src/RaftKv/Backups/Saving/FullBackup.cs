@@ -55,7 +55,7 @@ internal sealed class FullBackup
         catch (StorageCorruptException damage)
         {
             HasFoundDamage = true;
-            throw new IOException($"{Name} is not kept, because this member's store is damaged: {damage.Message}.", damage);
+            throw new IOException($"{Name} was discarded, because this member's store is damaged: {damage.Message}.", damage);
         }
     }
 }

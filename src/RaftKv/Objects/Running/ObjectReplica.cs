@@ -333,7 +333,7 @@ internal sealed class ObjectReplica<TState>
     {
         if (version > Roster.LatestVersion)
         {
-            throw new NotSupportedException($"The object's state was migrated to version {version}, and this build knows only version "
+            throw new NotSupportedException($"The object's state was migrated to version {version}, but this build supports only up to version "
                 + $"{Roster.LatestVersion}. Deploy a build that has the migration.");
         }
     }
