@@ -13,7 +13,7 @@ internal sealed class BlobContainerTarget(BlobContainerClient container, string 
 {
     private static UploadTransferValidationOptions ChecksumOptions => new() { ChecksumAlgorithm = StorageChecksumAlgorithm.MD5 };
 
-    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
+    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => SendWithTimeoutAsync(
         "write to",
         request => container.GetBlockBlobClient(key)
             .UploadAsync(request.CreateBodyStream(content), new BlobUploadOptions { TransferValidation = ChecksumOptions }, request.Token),
@@ -29,15 +29,16 @@ internal sealed class BlobContainerTarget(BlobContainerClient container, string 
         {
             // Block IDs are random, so that two uploads of the same name cannot commit each other's blocks.
             blockIds.Add(Convert.ToBase64String(Guid.NewGuid().ToByteArray()));
-            await RequestAsync(
+            await SendWithTimeoutAsync(
                 "write to", request => blob.StageBlockAsync(blockIds[^1], request.CreateBodyStream(part), options, request.Token), cancellationToken)
                 .ConfigureAwait(false);
         }
-        await RequestAsync("write to", request => blob.CommitBlockListAsync(blockIds, new CommitBlockListOptions(), request.Token), cancellationToken)
+        await SendWithTimeoutAsync(
+            "write to", request => blob.CommitBlockListAsync(blockIds, new CommitBlockListOptions(), request.Token), cancellationToken)
             .ConfigureAwait(false);
     }
 
-    protected override Task RemoveAsync(string key, CancellationToken cancellationToken) => RequestAsync(
+    protected override Task DeleteObjectAsync(string key, CancellationToken cancellationToken) => SendWithTimeoutAsync(
         "delete from",
         request => container.DeleteBlobIfExistsAsync(key, DeleteSnapshotsOption.IncludeSnapshots, cancellationToken: request.Token),
         cancellationToken);
@@ -47,13 +48,13 @@ internal sealed class BlobContainerTarget(BlobContainerClient container, string 
         BlobDownloadOptions downloadOptions = new() { Range = new HttpRange(offset, buffer.Length) };
         using BlobDownloadStreamingResult response =
             await container.GetBlobClient(key).DownloadStreamingAsync(downloadOptions, request.Token).ConfigureAwait(false);
-        return await request.ReceiveAsync(response.Content, response.Details.ContentRange, offset, buffer).ConfigureAwait(false);
+        return await request.ReadRangeResponseAsync(response.Content, response.Details.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
     protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken)
     {
         Page<BlobHierarchyItem> response = await container
-            .GetBlobsByHierarchyAsync(BlobTraits.None, BlobStates.None, "/", Prefix, cancellationToken)
+            .GetBlobsByHierarchyAsync(BlobTraits.None, BlobStates.None, "/", ObjectKeyPrefix, cancellationToken)
             .AsPages(pageToken).FirstAsync(cancellationToken).ConfigureAwait(false);
         return (response.Values.Where(static item => item.IsBlob).Select(static item => item.Blob.Name), response.ContinuationToken);
     }

@@ -9,9 +9,9 @@ namespace RaftKv.Backups.S3;
 /// <summary>Implements a backup target's requests for S3.</summary>
 internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, string prefix) : BucketTarget($"s3://{bucket}", prefix)
 {
-    private static readonly TimeSpan AbortTimeMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan AbortUploadTimeout = TimeSpan.FromSeconds(5);
 
-    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
+    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => SendWithTimeoutAsync(
         "write to",
         request => client.Value.PutObjectAsync(
             new()
@@ -27,7 +27,7 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
 
     protected override async Task UploadMultipartAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
     {
-        string uploadId = (await RequestAsync(
+        string uploadId = (await SendWithTimeoutAsync(
             "write to", request => client.Value.InitiateMultipartUploadAsync(bucket, key, request.Token), cancellationToken)
             .ConfigureAwait(false)).UploadId;
         try
@@ -40,38 +40,39 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
                     BucketName = bucket, Key = key, UploadId = uploadId, PartNumber = index + 1,
                     InputStream = body, MD5Digest = ComputeMd5Base64(content), UseChunkEncoding = false,
                 };
-                UploadPartResponse partResponse = await RequestAsync(
+                UploadPartResponse partResponse = await SendWithTimeoutAsync(
                     "write to", request => client.Value.UploadPartAsync(CreatePartRequest(request.CreateBodyStream(content)), request.Token),
                     cancellationToken)
                     .ConfigureAwait(false);
                 completeRequest.PartETags.Add(new PartETag(index + 1, partResponse.ETag));
             }
-            await RequestAsync("write to", request => client.Value.CompleteMultipartUploadAsync(completeRequest, request.Token), cancellationToken)
+            await SendWithTimeoutAsync(
+                "write to", request => client.Value.CompleteMultipartUploadAsync(completeRequest, request.Token), cancellationToken)
                 .ConfigureAwait(false);
         }
         catch
         {
             // S3 charges for the parts until the upload is aborted. If that fails too, the first failure is the one to report.
-            using CancellationTokenSource deadline = new(AbortTimeMax, TimeProvider);
+            using CancellationTokenSource deadline = new(AbortUploadTimeout, TimeProvider);
             Task abortTask = client.Value.AbortMultipartUploadAsync(bucket, key, uploadId, deadline.Token);
             await abortTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
     }
 
-    protected override Task RemoveAsync(string key, CancellationToken cancellationToken) =>
-        RequestAsync("delete from", request => client.Value.DeleteObjectAsync(bucket, key, request.Token), cancellationToken);
+    protected override Task DeleteObjectAsync(string key, CancellationToken cancellationToken) =>
+        SendWithTimeoutAsync("delete from", request => client.Value.DeleteObjectAsync(bucket, key, request.Token), cancellationToken);
 
     protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
     {
         GetObjectRequest getRequest = new() { BucketName = bucket, Key = key, ByteRange = new ByteRange(offset, offset + buffer.Length - 1) };
         using GetObjectResponse response = await client.Value.GetObjectAsync(getRequest, request.Token).ConfigureAwait(false);
-        return await request.ReceiveAsync(response.ResponseStream, response.ContentRange, offset, buffer).ConfigureAwait(false);
+        return await request.ReadRangeResponseAsync(response.ResponseStream, response.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
     protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken)
     {
-        ListObjectsV2Request listRequest = new() { BucketName = bucket, Prefix = Prefix, Delimiter = "/", ContinuationToken = pageToken };
+        ListObjectsV2Request listRequest = new() { BucketName = bucket, Prefix = ObjectKeyPrefix, Delimiter = "/", ContinuationToken = pageToken };
         ListObjectsV2Response response = await client.Value.ListObjectsV2Async(listRequest, cancellationToken).ConfigureAwait(false);
         return (response.S3Objects?.Select(static file => file.Key) ?? [], response.NextContinuationToken);
     }

@@ -9,7 +9,7 @@ public static class CommandLine
           raftkv serve [flags]      run a server that speaks the etcd v3 API
           raftkv serve --help       list the flags, which are the same as etcd's
           raftkv --version          print the version
-        {string.Concat(ToolCommands.List().Select(command => $"  raftkv {command.Name,-17}  {command.Text}\n"))}
+        {string.Concat(OperatorCommandRunner.ListCommandDescriptions().Select(command => $"  raftkv {command.Name,-17}  {command.Text}\n"))}
         """;
 
     /// <summary>Runs a command.</summary>
@@ -42,8 +42,8 @@ public static class CommandLine
             case null:
                 around.Errors.Write(Usage);
                 return Task.FromResult(2);
-            case { } name when ToolCommands.HasCommand(name):
-                return ToolCommands.RunAsync(args, around);
+            case { } name when OperatorCommandRunner.HasCommand(name):
+                return OperatorCommandRunner.RunAsync(args, around);
             case { } otherCommand:
                 around.Errors.WriteLine(
                     $"There is no command {otherCommand}.{(otherCommand.StartsWith('-') ? " Put options after the command." : "")}");

@@ -16,13 +16,13 @@ internal static class MemberIdentityResolver
 
     // The cluster names that the store uses. Every cluster starts with the first name, and each force-new-cluster switches to the next name. Clusters
     // are distinguished by their member IDs, which are derived from the peer URLs and the token.
-    private static readonly string[] ClusterNames =
+    private static readonly string[] CandidateClusterNames =
         ["etcd", .. Enumerable.Range(1, ForceNewClusterCountMax).Select(generation => $"etcd-{generation}")];
 
     private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The store's cluster name until the first force-new-cluster.</summary>
-    public static string InitialClusterName => ClusterNames[0];
+    public static string InitialClusterName => CandidateClusterNames[0];
 
     /// <exception cref="SettingsException">The member was not added to the cluster, or no member of the cluster was reachable.</exception>
     public static async Task<MemberIdentity> ResolveAsync(ServerSettings settings, ICertificateSource? certificates)
@@ -30,11 +30,11 @@ internal static class MemberIdentityResolver
         if (MemberIdentityFile.Read(settings.DataDirectory) is { } existingIdentity)
         {
             return settings.ForcesNewCluster || existingIdentity.NextStoreName is not null
-                ? ForceNewCluster(settings.DataDirectory, settings.LogDirectory, existingIdentity)
+                ? ForceNewCluster(settings.DataDirectory, settings.WalDirectory, existingIdentity)
                 : existingIdentity;
         }
         MemberIdentity identity = settings.JoinsExistingCluster
-            ? await FindSelfAsync(settings, certificates).ConfigureAwait(false)
+            ? await QueryPeersForIdentityAsync(settings, certificates).ConfigureAwait(false)
             : CreateBootstrapIdentity(settings);
         MemberIdentityFile.Write(settings.DataDirectory, identity);
         return identity;
@@ -45,13 +45,13 @@ internal static class MemberIdentityResolver
     public static MemberIdentity ForceNewCluster(string dataDirectory, string? logDirectory, MemberIdentity existingIdentity)
     {
         string nextStoreName = existingIdentity.NextStoreName
-            ?? ClusterNames.ElementAtOrDefault(Array.IndexOf(ClusterNames, existingIdentity.StoreName) + 1)
+            ?? CandidateClusterNames.ElementAtOrDefault(Array.IndexOf(CandidateClusterNames, existingIdentity.StoreName) + 1)
             ?? throw new SettingsException(
                 $"a new cluster was already forced {ForceNewClusterCountMax} times, which is the limit; restore a backup instead");
         // Check before recording NextStoreName. Otherwise the next start would complete an operation that was refused.
         string store = DataDirectoryLayout.StorePath(dataDirectory);
-        LayoutMigration.RequireStopped(store);
-        KeyValueStoreOptions options = new() { DataDirectory = store, LogDirectory = WalDirectoryLocator.Find(store, logDirectory) };
+        DataDirectoryLayoutMigrator.RequireMemberStopped(store);
+        KeyValueStoreOptions options = new() { DataDirectory = store, LogDirectory = WalDirectoryLocator.FindForStoppedMember(store, logDirectory) };
         MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextStoreName });
         try
         {
@@ -76,9 +76,9 @@ internal static class MemberIdentityResolver
         FounderUrls = settings.InitialCluster.Members.ToDictionary(member => member.Id, member => member.PeerUrls.ToArray()),
     };
 
-    private static async Task<MemberIdentity> FindSelfAsync(ServerSettings settings, ICertificateSource? certificates)
+    private static async Task<MemberIdentity> QueryPeersForIdentityAsync(ServerSettings settings, ICertificateSource? certificates)
     {
-        settings.PeerUrlResolver.AddFallbacks(settings.InitialCluster.Members);
+        settings.PeerUrlResolver.AddFallbackUrls(settings.InitialCluster.Members);
         List<string> failures = [];
         bool gotResponse = false;
         foreach (string url in settings.InitialCluster.Members.Where(member => member != settings.InitialCluster.Self)
@@ -90,7 +90,7 @@ internal static class MemberIdentityResolver
                 // Try each of this member's peer URLs, because the cluster records only the first URL that was passed to "member add".
                 foreach (EndPoint ownAddress in settings.InitialCluster.Self.PeerUrls.Select(EtcdUrlParser.ToDialAddress))
                 {
-                    (string name, NodeId? self) = await QueryAsync(
+                    (string name, NodeId? self) = await QueryClusterNameAndIdAsync(
                         EtcdUrlParser.ToDialAddress(url), ownAddress, certificates, timeout.Token).ConfigureAwait(false);
                     if (self is { } ownNodeId)
                         return new MemberIdentity(name, ownNodeId.Value, true, []);
@@ -104,19 +104,19 @@ internal static class MemberIdentityResolver
         }
         throw new SettingsException(gotResponse
             ? $"the cluster has no member at {settings.InitialCluster.Self.PeerUrls[0]}; add it first: "
-                + $"etcdctl member add {settings.Name} --peer-urls={settings.InitialCluster.Self.PeerUrls[0]}"
+                + $"etcdctl member add {settings.MemberName} --peer-urls={settings.InitialCluster.Self.PeerUrls[0]}"
             : $"could not retrieve cluster information from the given URLs: {string.Join(' ', failures)}");
     }
 
     // Members respond only to the right cluster name, so try the names in order. The first almost always matches.
-    private static async Task<(string Name, NodeId? Self)> QueryAsync(
+    private static async Task<(string Name, NodeId? Self)> QueryClusterNameAndIdAsync(
         EndPoint member, EndPoint ownAddress, ICertificateSource? certificates, CancellationToken cancellationToken)
     {
         for (int index = 0; ; index++)
         {
             try
             {
-                string name = ClusterNames[index];
+                string name = CandidateClusterNames[index];
                 return (name, await MemberLookup.FindAsync(name, member, ownAddress, certificates, cancellationToken).ConfigureAwait(false));
             }
             catch (RaftKvException e) when (index < ForceNewClusterCountMax && e.Error == RaftKvError.InvalidOptions)

@@ -4,11 +4,11 @@ namespace RaftKv.Cli;
 internal static class RuntimeTuning
 {
     // Measuring or sorting a large range occupies a thread for a long time. With one thread per CPU, a few such requests would block all clients.
-    private const int SpareThreads = 16;
+    private const int ExtraThreadPoolThreads = 16;
 
     public static void Apply()
     {
         ThreadPool.GetMinThreads(out int workerThreads, out int completionPortThreads);
-        ThreadPool.SetMinThreads(workerThreads + SpareThreads, completionPortThreads);
+        ThreadPool.SetMinThreads(workerThreads + ExtraThreadPoolThreads, completionPortThreads);
     }
 }

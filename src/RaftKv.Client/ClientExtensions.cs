@@ -10,7 +10,7 @@ namespace RaftKv.Client;
 public static class ClientExtensions
 {
     private const string SectionName = "RaftKv:Client";
-    private const string ConnectionName = "RaftKv";
+    private const string ConnectionStringName = "RaftKv";
 
     /// <summary>
     /// Registers a client as <see cref="RaftKvClient"/> and <see cref="IKeyValueStore"/>. It is configured by the section <c>RaftKv:Client</c> or the
@@ -26,13 +26,13 @@ public static class ClientExtensions
             RaftKvClientOptions options = new() { LoggerFactory = provider.GetService<ILoggerFactory>() };
             if (provider.GetService<IConfiguration>() is { } configuration)
             {
-                options.EndPoints = configuration.GetConnectionString(ConnectionName) ?? options.EndPoints;
+                options.EndPoints = configuration.GetConnectionString(ConnectionStringName) ?? options.EndPoints;
                 BindOptions(configuration, options);
             }
             configure?.Invoke(options);
             if (options is { User: null, Password: "" })
                 options.Password = null;
-            return new StoreServiceContext(provider, ServiceKey: null).Register(new RaftKvClient(options));
+            return new StoreServiceProviderBinding(provider, ServiceKey: null).Register(new RaftKvClient(options));
         });
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
     }
@@ -41,17 +41,18 @@ public static class ClientExtensions
     {
         foreach (IConfigurationSection setting in root.GetSection(SectionName).GetChildren())
         {
-            if (ApplySetting(setting, root, options) is { } error)
+            if (ApplySettingOrGetError(setting, root, options) is { } error)
                 throw new RaftKvException(error, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
     }
 
-    private static string? ApplySetting(IConfigurationSection setting, IConfiguration root, RaftKvClientOptions options)
+    private static string? ApplySettingOrGetError(IConfigurationSection setting, IConfiguration root, RaftKvClientOptions options)
     {
         string? value = setting.Value;
         if (setting.Key.Equals(nameof(options.EndPoints), StringComparison.OrdinalIgnoreCase))
         {
-            options.EndPoints = ListSettingReader.Read(setting, root, withKeys: false, out string? ambiguityError) ?? value ?? options.EndPoints;
+            options.EndPoints = ListSettingReader.ReadCommaSeparated(setting, root, withKeys: false, out string? ambiguityError)
+                ?? value ?? options.EndPoints;
             return ambiguityError;
         }
         if (setting.GetChildren().Any())
@@ -60,6 +61,6 @@ public static class ClientExtensions
         bool isPassword = setting.Key.Equals(nameof(options.Password), StringComparison.OrdinalIgnoreCase);
         if (value is null || (value.Length == 0 && !isPassword))
             return null;
-        return ClientOptionBinder.Set(options, setting.Key, value) is { } error ? $"{setting.Path} {error}" : null;
+        return ClientOptionBinder.SetOrGetError(options, setting.Key, value) is { } error ? $"{setting.Path} {error}" : null;
     }
 }

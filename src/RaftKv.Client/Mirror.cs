@@ -30,7 +30,7 @@ public sealed class Mirror : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(range);
-        WatchedRangeCache<MirrorView> cache = new(store, range, Apply, TimeProvider.System, nameof(Mirror));
+        WatchedRangeCache<MirrorView> cache = new(store, range, ApplyChangesToView, TimeProvider.System, nameof(Mirror));
         await cache.StartAsync(cancellationToken).ConfigureAwait(false);
         return new Mirror(cache);
     }
@@ -39,7 +39,7 @@ public sealed class Mirror : IAsyncDisposable
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
     /// <exception cref="RaftKvException">The watch failed permanently, for example for lack of permissions.</exception>
     /// <exception cref="ObjectDisposedException">The mirror or its store was closed.</exception>
-    public IAsyncEnumerable<MirrorView> FollowAsync(CancellationToken cancellationToken = default) => _cache.FollowAsync(cancellationToken);
+    public IAsyncEnumerable<MirrorView> FollowAsync(CancellationToken cancellationToken = default) => _cache.StreamSnapshotsAsync(cancellationToken);
 
     /// <summary>Waits until the mirror includes a revision, such as the revision of your own write, and returns its view.</summary>
     /// <inheritdoc cref="FollowAsync"/>
@@ -59,7 +59,7 @@ public sealed class Mirror : IAsyncDisposable
     /// <summary>Stops updating the mirror.</summary>
     public ValueTask DisposeAsync() => _cache.StopAsync();
 
-    private static MirrorView Apply(MirrorView? previousView, IEnumerable<(string Key, KeyValue? Pair)> changes, long revision)
+    private static MirrorView ApplyChangesToView(MirrorView? previousView, IEnumerable<(string Key, KeyValue? Pair)> changes, long revision)
     {
         IImmutableDictionary<string, KeyValue> items = previousView?.Items ?? ImmutableDictionary.Create<string, KeyValue>(StringComparer.Ordinal);
         foreach ((string key, KeyValue? pair) in changes)

@@ -43,7 +43,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly RetryingCallRunner _callRunner;
     private readonly ReadBatcher _readBatcher;
     private readonly ClientWriter _writer;
-    private readonly RemoteTtlWriter _ttlWriter;
+    private readonly LeaseBackedTtlWriter _ttlWriter;
     private readonly RemoteWatchHub _watchHub;
     private readonly CachePrefixDeclarer _cachePrefixDeclarer;
     private readonly WatchStartRevisionResolver _watchStartResolver;
@@ -61,7 +61,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channelFactory, TimeProvider? scheduler, ClientMetrics? metrics)
     {
         ArgumentNullException.ThrowIfNull(options);
-        RaftKvClientOptions resolvedOptions = ConnectionStringParser.Resolve(options);
+        RaftKvClientOptions resolvedOptions = ConnectionStringParser.ExpandConnectionString(options);
         ILogger log = (ILogger?)resolvedOptions.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseClock = scheduler ?? Node.ContinuousClock.Instance;
@@ -70,7 +70,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _requestTimeout = resolvedOptions.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
         _authenticator = new ClientAuthenticator(
-            resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, Scheduler.Of(time));
+            resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, Scheduler.FromTimeProvider(time));
         _callRunner = new RetryingCallRunner(_balancer, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _stoppingSource.Token);
         _readBatcher = new ReadBatcher(_callRunner, time);
         _cachePrefixDeclarer = new CachePrefixDeclarer(_callRunner, time, log);
@@ -79,7 +79,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _watchStartResolver = new WatchStartRevisionResolver(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnlyOptions).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeaseClient(_callRunner);
-        _ttlWriter = new RemoteTtlWriter(
+        _ttlWriter = new LeaseBackedTtlWriter(
             _writer, new SharedLeasePool(Leases, _leaseClock) { CallTimeout = new(time, resolvedOptions.RequestTimeout) });
         Administration = new ClusterAdministration(_balancer, _callRunner, _authenticator);
     }
@@ -106,11 +106,11 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
-        PutRequest request = RequestMapper.ToPutRequest(key, value, options);
-        await _cachePrefixDeclarer.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
+        PutRequest request = EtcdRequestMapper.ToPutRequest(key, value, options);
+        await _cachePrefixDeclarer.DeclarePrefixIfNeededAsync(key, value, options, cancellationToken).ConfigureAwait(false);
         await _watchStartResolver.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
         PutResponse response = (await _ttlWriter.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
-        return ResultMapper.ToPutResult(response, response.Header.Revision);
+        return EtcdResponseMapper.ToPutResult(response, response.Header.Revision);
     }
 
     /// <inheritdoc/>
@@ -126,18 +126,18 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<RangeResult> RangeAsync(
         KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
-        RangeRequest request = RequestMapper.ToRangeRequest(range, options);
+        RangeRequest request = EtcdRequestMapper.ToRangeRequest(range, options);
         if (ReadBatcher.CanBatch(request))
         {
             RangeResponse response = await _readBatcher.ReadAsync(request, cancellationToken).ConfigureAwait(false);
-            return ResultMapper.ToRangeResult(response, response.Header.Revision);
+            return EtcdResponseMapper.ToRangeResult(response, response.Header.Revision);
         }
         try
         {
             RangeResponse rangeResult = await _callRunner.RunAsync(
-                request.Serializable ? CallKind.LocalRead : CallKind.Read,
+                request.Serializable ? CallRetryKind.LocalRead : CallRetryKind.Read,
                 attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
-            return ResultMapper.ToRangeResult(rangeResult, rangeResult.Header.Revision);
+            return EtcdResponseMapper.ToRangeResult(rangeResult, rangeResult.Header.Revision);
         }
         catch (RpcException rejection)
         {
@@ -187,21 +187,24 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<DeleteResult> DeleteAsync(
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
-        DeleteRangeRequest request = RequestMapper.ToDeleteRequest(range, options?.ReturnPrevious ?? false);
+        DeleteRangeRequest request = EtcdRequestMapper.ToDeleteRequest(range, options?.ReturnPrevious ?? false);
         await _watchStartResolver.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
         DeleteRangeResponse response =
             (await _writer.WriteAsync(new SessionWrite { DeleteRange = request }, cancellationToken).ConfigureAwait(false)).DeleteRange;
-        return ResultMapper.ToDeleteResult(response, response.Header.Revision);
+        return EtcdResponseMapper.ToDeleteResult(response, response.Header.Revision);
     }
 
     /// <inheritdoc/>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
-        TxnRequest request = RequestMapper.ToTxnRequest(transaction);
+        TxnRequest request = EtcdRequestMapper.ToTxnRequest(transaction);
         if (transaction is { Compares: [var firstCompare, ..], Success.Count: 0, Failure.Count: 0 })
         {
             // etcd serves a transaction without operations from one member's local state. Adding a read makes it linearizable.
-            RequestOp dummyRead = new() { RequestRange = RequestMapper.ToRangeRequest(KeyRange.Single(firstCompare.Keys.Start), CountOnlyOptions) };
+            RequestOp dummyRead = new()
+            {
+                RequestRange = EtcdRequestMapper.ToRangeRequest(KeyRange.Single(firstCompare.Keys.Start), CountOnlyOptions),
+            };
             request.Success.Add(dummyRead);
             request.Failure.Add(dummyRead);
         }
@@ -210,12 +213,12 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         {
             TxnResponse response = transaction.IsReadOnly
                 ? await _callRunner.RunAsync(
-                    CallKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+                    CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
                     .ConfigureAwait(false)
                 : (await _ttlWriter.TransactAsync(request, transaction, cancellationToken).ConfigureAwait(false)).Txn;
             if (transaction.Success.Count + transaction.Failure.Count == 0)
                 response.Responses.Clear();
-            return ResultMapper.ToTransactionResult(response);
+            return EtcdResponseMapper.ToTransactionResult(response);
         }
         catch (RaftKvException failure) when (failure is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
             && status.Status.Detail != WriteStatusMessages.ResponseLostStoreChanged
@@ -228,7 +231,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         catch (RpcException rejection)
         {
             // The server does not report which read it rejected. Assume the newest for a future revision, and the oldest for a compacted one.
-            IEnumerable<RangeOperation> reads = HistoricalReads(transaction).OrderBy(historicalRead => historicalRead.Revision);
+            IEnumerable<RangeOperation> reads = ReadsAtExplicitRevision(transaction).OrderBy(historicalRead => historicalRead.Revision);
             RangeOperation historicalRead = RpcErrorClassifier.IsFutureRevision(rejection) ? reads.Last() : reads.First();
             throw await CreateRevisionErrorAsync(rejection, historicalRead.Keys, historicalRead.Revision, cancellationToken).ConfigureAwait(false);
         }
@@ -259,7 +262,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         try
         {
             await _callRunner.RunAsync(
-                CallKind.RetryableWrite,
+                CallRetryKind.RetryableWrite,
                 attempt =>
                 {
                     wasRetried = attempt.MayBeDuplicate;
@@ -295,11 +298,11 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         return range.End is { } end ? KeyRange.Between(nextKey, end) : KeyRange.From(nextKey);
     }
 
-    private static IEnumerable<RangeOperation> HistoricalReads(Transaction transaction) =>
+    private static IEnumerable<RangeOperation> ReadsAtExplicitRevision(Transaction transaction) =>
         transaction.Success.Concat(transaction.Failure).SelectMany(operation => operation switch
         {
             RangeOperation { Revision: not 0 } historicalRead => [historicalRead],
-            TransactionOperation nested => HistoricalReads(nested.Transaction),
+            TransactionOperation nested => ReadsAtExplicitRevision(nested.Transaction),
             _ => [],
         });
 
@@ -345,11 +348,11 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     // A count reads no value, so only a compaction can fail it.
     private async Task<bool> IsCompactedAsync(KeyRange key, long revision, CancellationToken cancellationToken)
     {
-        RangeRequest countRequest = RequestMapper.ToRangeRequest(key, new RangeOptions { CountOnly = true, Revision = revision });
+        RangeRequest countRequest = EtcdRequestMapper.ToRangeRequest(key, new RangeOptions { CountOnly = true, Revision = revision });
         try
         {
             await _callRunner.RunAsync(
-                CallKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(countRequest, attempt.Options).ResponseAsync, cancellationToken)
+                CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(countRequest, attempt.Options).ResponseAsync, cancellationToken)
                 .ConfigureAwait(false);
             return false;
         }

@@ -70,14 +70,14 @@ public sealed class RaftKvClientOptions
     public ILoggerFactory? LoggerFactory { get; set; }
 
     /// <summary>The operating system account that runs <c>raftkv</c>. Servers audit all key requests of a client that reports one.</summary>
-    internal string? OperatorAccount { get; set; }
+    internal string? OperatorOsAccount { get; set; }
 
     /// <summary>The operation that all calls of this client are part of, for the servers' audit trail.</summary>
-    internal string? OperatorCommand { get; set; }
+    internal string? CommandNameForAudit { get; set; }
 
     internal RaftKvClientOptions Copy() => (RaftKvClientOptions)MemberwiseClone();
 
-    internal IEnumerable<string> GetErrors()
+    internal IEnumerable<string> GetValidationErrors()
     {
         if ((CertificateFile is null) != (KeyFile is null))
             yield return "CertificateFile and KeyFile must be given together.";
@@ -105,7 +105,7 @@ public sealed class RaftKvClientOptions
     /// <exception cref="RaftKvException">The options are wrong; the message has one sentence for each mistake.</exception>
     internal IReadOnlyList<Uri> ValidateAndGetAddresses()
     {
-        List<string> errors = [.. GetErrors()];
+        List<string> errors = [.. GetValidationErrors()];
         List<Uri> addresses = [];
         string scheme = TrustedCaFile is null && CertificateFile is null ? "http" : "https";
         // Do not split before the last @, because a password may contain commas. Error messages show only the text after the @.

@@ -25,7 +25,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
             try
             {
                 // A grant with a random ID is safe to retry. That includes the leases for expiring keys, whose IDs are random too.
-                CallKind kind = id == 0 || TtlLeaseIdRange.Contains(id) ? CallKind.RetryableWrite : CallKind.Write;
+                CallRetryKind kind = id == 0 || TtlLeaseIdRange.Contains(id) ? CallRetryKind.RetryableWrite : CallRetryKind.Write;
                 LeaseGrantResponse grantResponse =
                     await callRunner.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
                 return new LeaseGrant
@@ -45,18 +45,19 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
         long ttlSeconds = await callRunner.RunAsync(
-            CallKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+            CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
         return ttlSeconds > 0 ? new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromSeconds(ttlSeconds) } : throw LeaseNotFoundError(id);
     }
 
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
-        await callRunner.RunAsync(CallKind.RetryableWrite, attempt => RevokeAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+        await callRunner.RunAsync(CallRetryKind.RetryableWrite, attempt => RevokeAsync(attempt, id), cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
         LeaseTimeToLiveRequest request = new() { ID = id, Keys = withKeys };
         LeaseTimeToLiveResponse response = await callRunner.RunAsync(
-            CallKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseTimeToLiveAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+            CallRetryKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseTimeToLiveAsync(request, attempt.Options).ResponseAsync,
+            cancellationToken)
             .ConfigureAwait(false);
         if (response.TTL < 0)
             return null;
@@ -73,7 +74,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
     public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
     {
         LeaseLeasesResponse response = await callRunner.RunAsync(
-            CallKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseLeasesAsync(new LeaseLeasesRequest(), attempt.Options).ResponseAsync,
+            CallRetryKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseLeasesAsync(new LeaseLeasesRequest(), attempt.Options).ResponseAsync,
             cancellationToken)
             .ConfigureAwait(false);
         return [.. response.Leases.Select(lease => lease.ID).OrderBy(id => (ulong)id)];
@@ -84,9 +85,9 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
 
     private static async Task<LeaseGrantResponse> GrantAsync(CallAttempt attempt, LeaseGrantRequest request)
     {
-        CallOptions options = SpaceReserveScope.CurrentUse == SpaceReserveUse.None
+        CallOptions options = ReservedSpaceAccessScope.CurrentUse == ReservedSpaceAccessReason.None
             ? attempt.Options
-            : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWriteLimits.UseReserveHeaderName, "true")]);
+            : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWriteLimits.UseSpaceReserveHeaderName, "true")]);
         try
         {
             return await attempt.Endpoint.LeaseClient.LeaseGrantAsync(request, options).ConfigureAwait(false);

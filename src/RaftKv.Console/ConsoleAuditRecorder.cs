@@ -11,10 +11,10 @@ internal sealed class ConsoleAuditRecorder(AuditTrail trail)
 {
     private const int RefusedBodyBytesMax = 128 * 1024;
 
-    private static readonly object BodyItemKey = new();
+    private static readonly object RequestBodyContextKey = new();
 
     /// <summary>Saves the request body for the audit trail, as the handler parsed it.</summary>
-    public static void SaveBody(HttpContext context, JsonElement body) => context.Items[BodyItemKey] = body;
+    public static void SaveBody(HttpContext context, JsonElement body) => context.Items[RequestBodyContextKey] = body;
 
     /// <summary>Reads the body of a change that is refused before its handler runs, so that the trail shows what was attempted.</summary>
     public static async Task SaveRefusedBodyAsync(HttpContext context)
@@ -38,7 +38,7 @@ internal sealed class ConsoleAuditRecorder(AuditTrail trail)
     /// <summary>Records a request that has ended.</summary>
     /// <param name="context">The request.</param>
     /// <param name="failure">What its handler threw, or null.</param>
-    public void Record(HttpContext context, Exception? failure)
+    public void RecordCompletedRequest(HttpContext context, Exception? failure)
     {
         HttpRequest request = context.Request;
         AuditEntry entry = new("console", $"{request.Method} {request.PathBase}{request.Path}", HttpCallerIdentity.RemoteAddressOf(context))
@@ -51,11 +51,11 @@ internal sealed class ConsoleAuditRecorder(AuditTrail trail)
         {
             string field = string.Concat(name.Select(char.ToLowerInvariant));
             if (field is "keyid" or "prefixid")
-                entry.Target.AddEncoded(field[..^"id".Length], text.ToString());
+                entry.Target.AddTextOrBase64Key(field[..^"id".Length], text.ToString());
             else
-                entry.Target.AddText(field, Encoding.UTF8.GetBytes(text.ToString()));
+                entry.Target.AddTextIfLoggable(field, Encoding.UTF8.GetBytes(text.ToString()));
         }
-        if (context.Items[BodyItemKey] is JsonElement body)
+        if (context.Items[RequestBodyContextKey] is JsonElement body)
             entry.Target.AddJson(body);
         int status = context.Response.StatusCode;
         if (status == StatusCodes.Status403Forbidden)

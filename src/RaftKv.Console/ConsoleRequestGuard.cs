@@ -16,16 +16,17 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     public const string CsrfHeaderName = "X-RaftKv-Console";
 
     /// <summary>Wraps the handler of a listing or a status. It is audited only if it is denied.</summary>
-    public RequestDelegate WrapRead(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: false);
+    public RequestDelegate WrapReadHandler(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: false);
 
     /// <summary>Wraps the handler of a read that shows the content of one key or object. It is always audited.</summary>
-    public RequestDelegate WrapAuditedRead(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: true);
+    public RequestDelegate WrapAuditedReadHandler(RequestDelegate handler) =>
+        context => ServeAsync(context, handler, isWrite: false, isAudited: true);
 
     /// <summary>Wraps the handler of a change. It is always audited.</summary>
-    public RequestDelegate WrapWrite(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: true, isAudited: true);
+    public RequestDelegate WrapWriteHandler(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: true, isAudited: true);
 
     /// <summary>Audits a stream now, before it sends any value.</summary>
-    public void AuditStreamStart(HttpContext context) => audit.Record(context, failure: null);
+    public void AuditStreamStart(HttpContext context) => audit.RecordCompletedRequest(context, failure: null);
 
     /// <summary>Whether the user may make changes.</summary>
     public async Task<bool> MayWriteAsync(HttpContext context)
@@ -37,11 +38,11 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     }
 
     /// <summary>The keys that the user may neither see nor change.</summary>
-    public async ValueTask<ConfidentialKeys> GetHiddenKeysAsync(HttpContext context)
+    public async ValueTask<ConfidentialKeyRanges> GetHiddenKeysAsync(HttpContext context)
     {
         bool isAuthorized = options.WritePolicy is not null || EndpointAuthorizationInspector.IsAuthorized(context);
         return options.ShowsConfidentialKeys || (isAuthorized && await MayWriteAsync(context).ConfigureAwait(false))
-            ? ConfidentialKeys.None
+            ? ConfidentialKeyRanges.None
             : hiddenKeyPolicy.Keys;
     }
 
@@ -89,7 +90,7 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
         Exception? failure = null;
         try
         {
-            if (await FindRefusalAsync(context, isWrite).ConfigureAwait(false) is { } refusal)
+            if (await FindDenialReasonAsync(context, isWrite).ConfigureAwait(false) is { } refusal)
             {
                 await ConsoleAuditRecorder.SaveRefusedBodyAsync(context).ConfigureAwait(false);
                 throw new BadHttpRequestException(refusal, StatusCodes.Status403Forbidden);
@@ -101,19 +102,19 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
             failure = error;
             if (error is OperationCanceledException && context.RequestAborted.IsCancellationRequested)
                 return;
-            if (context.Response.HasStarted || StatusOf(error) is 0)
+            if (context.Response.HasStarted || HttpStatusCodeFor(error) is 0)
                 throw;
             bool mayHaveHappened = isWrite && error is RaftKvException { Outcome: WriteOutcome.Unknown };
-            await SendErrorAsync(context, StatusOf(error), error.Message, mayHaveHappened).ConfigureAwait(false);
+            await SendErrorAsync(context, HttpStatusCodeFor(error), error.Message, mayHaveHappened).ConfigureAwait(false);
         }
         finally
         {
             if (isAudited || context.Response.StatusCode == StatusCodes.Status403Forbidden)
-                audit.Record(context, failure);
+                audit.RecordCompletedRequest(context, failure);
         }
     }
 
-    private async Task<string?> FindRefusalAsync(HttpContext context, bool isWrite)
+    private async Task<string?> FindDenialReasonAsync(HttpContext context, bool isWrite)
     {
         if (!IsSameOrigin(context.Request, isWrite))
         {
@@ -142,7 +143,7 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
         return fetchSite is null or "none" && (!isWrite || request.Headers.ContainsKey(CsrfHeaderName));
     }
 
-    private static int StatusOf(Exception error) => error switch
+    private static int HttpStatusCodeFor(Exception error) => error switch
     {
         InvalidRequestException or JsonException or FormatException or FutureRevisionException => StatusCodes.Status400BadRequest,
         BadHttpRequestException badRequest => badRequest.StatusCode,

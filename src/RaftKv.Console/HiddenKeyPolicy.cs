@@ -8,7 +8,7 @@ internal sealed class HiddenKeyPolicy(KeyValueStore store, IReadOnlyList<string>
     // The default prefix of the data protection keys. It is always hidden, because another application of the cluster may use it.
     private const string DataProtectionPrefix = "data-protection/";
 
-    public ConfidentialKeys Keys { get; } = new([.. prefixes, DataProtectionPrefix]);
+    public ConfidentialKeyRanges Keys { get; } = new([.. prefixes, DataProtectionPrefix]);
 
     /// <summary>Whether a backup may contain confidential keys.</summary>
     public async ValueTask<bool> BackupMayContainHiddenKeysAsync(CancellationToken cancellationToken) =>

@@ -45,7 +45,7 @@ public static class WebConsoleExtensions
 
         TimeProvider time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         IHostApplicationLifetime lifetime = services.GetRequiredService<IHostApplicationLifetime>();
-        ConsoleMonitor monitor = new(store, time);
+        ConsoleEventAndChartPoller monitor = new(store, time);
         lifetime.ApplicationStarted.Register(() => monitor.Start(lifetime.ApplicationStopping));
         lifetime.ApplicationStopping.Register(monitor.Dispose);
 
@@ -58,11 +58,11 @@ public static class WebConsoleExtensions
         lifetime.ApplicationStarted.Register(() =>
         {
             string allowedActions = options is { AllowsWrites: true, WritePolicy: null } ? "read and change" : "read";
-            if (EndpointAuthorizationInspector.IsUnprotected(services, guard))
+            if (EndpointAuthorizationInspector.HasUnprotectedEndpoint(services, guard))
                 ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), allowedActions, pattern);
         });
         StaticFileEndpoints.Map(consoleRoutes);
-        JobAndQueueOperations operations = new(store, time);
+        JobAndQueueAdminHandler operations = new(store, time);
         new StatusEndpoint(store, monitor, new ClusterDiagnosisCache(store, new StuckWorkDetector(operations, time), time), guard).Map(consoleRoutes);
         new KeyEndpoints(store, guard).Map(consoleRoutes);
         new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(consoleRoutes);
@@ -70,7 +70,7 @@ public static class WebConsoleExtensions
         new ReplicatedObjectEndpoints(store, guard).Map(consoleRoutes);
         new JobEndpoint(new JobAdministrator(store, time), guard).Map(consoleRoutes);
         new QueueEndpoints(store, operations, guard).Map(consoleRoutes);
-        new JobQueueControlEndpoints(operations, guard).Map(consoleRoutes);
+        new JobAndQueueControlEndpoints(operations, guard).Map(consoleRoutes);
         new OperatorEndpoints(store, guard, time).Map(consoleRoutes);
         return consoleRoutes;
     }

@@ -52,11 +52,11 @@ public static class EtcdApiExtensions
         ApplicationUrlIsolationPolicy isolationPolicy = new();
         services.AddSingleton(isolationPolicy).AddSingleton<IStartupFilter>(isolationPolicy).AddSingleton<MatcherPolicy>(isolationPolicy)
             .AddSingleton<ApiLimits>();
-        services.AddSingleton<CallGate>().AddSingleton<RpcMethodRegistry>().AddSingleton<MemberRegistry>().AddSingleton<ResponseHeaderFactory>();
+        services.AddSingleton<CallGate>().AddSingleton<RpcMethodRegistry>().AddSingleton<EtcdMemberRegistry>().AddSingleton<ResponseHeaderFactory>();
         services.AddSingleton<IServiceMethodProvider<RpcMethodRegistry>>(static provider => provider.GetRequiredService<RpcMethodRegistry>());
         services.AddSingleton<LongLivedStreamRunner>().AddSingleton<HealthEndpoints>().AddSingleton<JsonGateway>();
         services.AddSingleton<ByteCountingMarshaller>().AddSingleton<GrpcFastPathMiddleware>().AddSingleton<CallAuditRecorder>();
-        services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<WritesService>();
+        services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<SessionWriteService>();
         services.AddSingleton<LockContenderQueue>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();
         services.AddSingleton<RequestMemoryLimiter>().AddSingleton<ResponseMemoryLimiter>();
@@ -65,11 +65,11 @@ public static class EtcdApiExtensions
         services.AddSingleton<PasswordAuthenticator>().AddSingleton<RootLoginMiddleware>().AddSingleton<ConfidentialKeyGuard>();
         services.AddSingleton<UnprotectedApiWarningService>().AddHostedService(
             static provider => provider.GetRequiredService<UnprotectedApiWarningService>());
-        services.AddSingleton<ITokenProvider>(static provider =>
+        services.AddSingleton<IAuthTokenProvider>(static provider =>
         {
             EtcdApiOptions apiOptions = provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
             TimeProvider time = provider.GetRequiredService<TimeProvider>();
-            return apiOptions.Jwt is { } jwt ? new JwtTokenProvider(jwt, time) : new SimpleTokenProvider(apiOptions.TokenTime, time);
+            return apiOptions.Jwt is { } jwt ? new JwtTokenProvider(jwt, time) : new HmacTokenProvider(apiOptions.TokenTime, time);
         });
         services.AddSingleton<MemberStartupService>().AddHostedService(static provider => provider.GetRequiredService<MemberStartupService>());
         services.AddSingleton<EtcdAlarmAdapter>().AddHostedService<PeerLatencyProbe>();
@@ -90,14 +90,15 @@ public static class EtcdApiExtensions
         ArgumentNullException.ThrowIfNull(address);
         if (!services.Any(static service => service.ServiceType == typeof(SharedPortListenerFactory)))
             throw new InvalidOperationException("The etcd API's services are not registered. Call AddEtcdApi before AddEtcdServer.");
-        return services.AddSingleton(new ApiAddress(address, tls)).AddHostedService(static provider => new ApiServer(provider, Map));
+        return services.AddSingleton(new ApiListenAddress(address, tls)).AddHostedService(
+            static provider => new DedicatedEtcdApiServer(provider, Map));
     }
 
     /// <summary>Maps the API: gRPC, JSON under <c>/v3/</c>, and the health, readiness and version endpoints.</summary>
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
-        if (endpoints.ServiceProvider.GetService<ApiAddress>() is not null)
+        if (endpoints.ServiceProvider.GetService<ApiListenAddress>() is not null)
             throw new InvalidOperationException("AddEtcdServer already serves the etcd API. Remove the call to MapEtcdApi.");
         Map(endpoints);
         return endpoints;
@@ -115,7 +116,7 @@ public static class EtcdApiExtensions
     public static Task<IReadOnlyList<EtcdMember>> ListEtcdMembersAsync(this KeyValueStore store, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return MemberRegistry.ReadAsync(store, cancellationToken);
+        return EtcdMemberRegistry.ReadAsync(store, cancellationToken);
     }
 
     /// <summary>
@@ -133,7 +134,7 @@ public static class EtcdApiExtensions
         {
             if (!context.Request.Path.StartsWithSegments(path))
                 return next(context);
-            if (!startup.BlocksCalls)
+            if (!startup.MustCallsWaitForStartup)
                 return loginMiddleware.InvokeAsync(context, next);
             // Reject the request, because a member that has not caught up may not know that authentication is enabled.
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
@@ -187,13 +188,13 @@ public static class EtcdApiExtensions
         if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)
             services.GetRequiredService<JsonGateway>().Map(apiRoutes);
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(
-            services.GetRequiredService<MemberStartupService>().CancelServing);
+            services.GetRequiredService<MemberStartupService>().CancelCallsAwaitingStartup);
     }
 
     private static void RegisterMethods(RpcMethodRegistry registry, IServiceProvider services)
     {
         ApiRouteRegistrar.AddKvAndWatchRoutes(registry, services.GetRequiredService<KvService>(), services.GetRequiredService<WatchService>());
-        ApiRouteRegistrar.AddSessionWriteRoutes(registry, services.GetRequiredService<WritesService>());
+        ApiRouteRegistrar.AddSessionWriteRoutes(registry, services.GetRequiredService<SessionWriteService>());
         ApiRouteRegistrar.AddClusterAndMaintenanceRoutes(
             registry, services.GetRequiredService<ClusterService>(), services.GetRequiredService<MaintenanceService>());
         ApiRouteRegistrar.AddLeaseRoutes(registry, services.GetRequiredService<LeaseService>());
@@ -217,7 +218,7 @@ public static class EtcdApiExtensions
         services.GetService<ApplicationUrlIsolationPolicy>()?.RegisterServer(kestrel, limits);
         return new ApiPortBinder(kestrel, services)
         {
-            HasDefaultTls = KestrelTlsDetector.IsTlsEnabled,
+            HasTlsFromEndpointDefaults = KestrelTlsDetector.IsTlsEnabled,
             RelaxLimitsMiddleware = limits.RelaxPortLimits,
         };
     }

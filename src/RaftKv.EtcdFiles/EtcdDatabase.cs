@@ -47,14 +47,14 @@ public static class EtcdDatabase
     internal const int RevisionKeyBytesMax = RevisionKeyBytes + 1;
 
     private const int RevisionKeyBytes = 17;
-    private const byte Separator = (byte)'_';
-    private const byte DeletionMark = (byte)'t';
+    private const byte SubRevisionSeparator = (byte)'_';
+    private const byte TombstoneSuffix = (byte)'t';
 
     /// <summary>Decodes a revision key: the revision, the order within it, and the deletion mark. Returns false if the key is malformed.</summary>
     public static bool TryReadPlace(ReadOnlySpan<byte> key, out long revision, out long order, out bool isDeletion)
     {
-        (revision, order, isDeletion) = (0, 0, key.Length == RevisionKeyBytes + 1 && key[RevisionKeyBytes] == DeletionMark);
-        if ((key.Length != RevisionKeyBytes && !isDeletion) || key[8] != Separator)
+        (revision, order, isDeletion) = (0, 0, key.Length == RevisionKeyBytes + 1 && key[RevisionKeyBytes] == TombstoneSuffix);
+        if ((key.Length != RevisionKeyBytes && !isDeletion) || key[8] != SubRevisionSeparator)
             return false;
         revision = BinaryPrimitives.ReadInt64BigEndian(key);
         order = BinaryPrimitives.ReadInt64BigEndian(key[9..]);
@@ -65,11 +65,11 @@ public static class EtcdDatabase
     public static int WritePlace(Span<byte> destination, long revision, long order, bool isDeletion)
     {
         BinaryPrimitives.WriteInt64BigEndian(destination, revision);
-        destination[8] = Separator;
+        destination[8] = SubRevisionSeparator;
         BinaryPrimitives.WriteInt64BigEndian(destination[9..], order);
         if (!isDeletion)
             return RevisionKeyBytes;
-        destination[RevisionKeyBytes] = DeletionMark;
+        destination[RevisionKeyBytes] = TombstoneSuffix;
         return RevisionKeyBytes + 1;
     }
 
@@ -86,7 +86,7 @@ public static class EtcdDatabase
 
     /// <summary>Returns the revision of the last finished or scheduled compaction, or 0 if there is none.</summary>
     public static long CompactedRevision(IReadOnlyDictionary<string, byte[]> meta) =>
-        Math.Max(RevisionIn(meta, "scheduledCompactRev"), RevisionIn(meta, "finishedCompactRev"));
+        Math.Max(ReadRevisionFromMeta(meta, "scheduledCompactRev"), ReadRevisionFromMeta(meta, "finishedCompactRev"));
 
     /// <summary>Reads a 64-bit number from a bucket's entries. Returns 0 if it is missing.</summary>
     public static ulong NumberIn(IReadOnlyDictionary<string, byte[]> meta, string name)
@@ -99,6 +99,6 @@ public static class EtcdDatabase
     internal static string? ClusterVersion(BoltFile database) =>
         ReadSmall(database, Cluster).TryGetValue("clusterVersion", out byte[]? version) ? Encoding.UTF8.GetString(version) : null;
 
-    private static long RevisionIn(IReadOnlyDictionary<string, byte[]> meta, string name) =>
+    private static long ReadRevisionFromMeta(IReadOnlyDictionary<string, byte[]> meta, string name) =>
         meta.TryGetValue(name, out byte[]? revisionKey) && TryReadPlace(revisionKey, out long revision, out _, out _) ? revision : 0;
 }

@@ -95,8 +95,8 @@ public sealed class EtcdDirectory : IDisposable
         bool hasMembers = EtcdVersions.HasMembersInDatabase(database);
         ulong consistentIndex = EtcdDatabase.NumberIn(meta, "consistent_index");
         EtcdLog log = EtcdLog.Read(logFolder, entry => entry.Index > consistentIndex || EtcdMembership.Concerns(entry));
-        ulong coveredIndex = Math.Max(consistentIndex, log.NewestSnapshot.Index);
-        EtcdMembership storedMembers = MemberBucketReader.Read(database);
+        ulong coveredIndex = Math.Max(consistentIndex, log.NewestCommittedSnapshot.Index);
+        EtcdMembership storedMembers = BoltMembershipReader.Read(database);
         (ulong Index, EtcdMembership Members)? membershipBaseline = hasMembers && storedMembers.Members.Count > 0
             ? (coveredIndex, storedMembers)
             : SnapFileMemberReader.ReadNewest(snapFolder, [.. log.Snapshots.Where(snapshot => snapshot.Index <= coveredIndex)]);
@@ -153,7 +153,7 @@ public sealed class EtcdDirectory : IDisposable
                 Known = entry.Index;
             // etcd commits the addition of a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, up to
             // Included.
-            bool isLearnerUnknown = Members.AdditionalLearnerId(entry) is { } learnerId && !storedMembers.IsKnownId(learnerId);
+            bool isLearnerUnknown = Members.FindSecondLearnerId(entry) is { } learnerId && !storedMembers.IsCurrentOrRemovedId(learnerId);
             if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && hasLearnerLimitFlag && entry.Index > Included))
             {
                 throw new EtcdFileException(

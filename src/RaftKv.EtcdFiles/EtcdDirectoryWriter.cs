@@ -50,7 +50,7 @@ public static class EtcdDirectoryWriter
         }
         OwnerOnlyFiles.FlushDirectory(snapFolder);
         OwnerOnlyFiles.FlushDirectory(walFolder);
-        OwnerOnlyFiles.Move(temporaryFolder, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
+        OwnerOnlyFiles.MoveDurably(temporaryFolder, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
     }
 
     private static void WriteLog(EtcdLogWriter log, ulong clusterId, ulong ownMemberId, EtcdMemberInfo[] members)

@@ -9,8 +9,8 @@ public sealed class KeyCursor
 {
     private readonly BoltFile _database;
     private readonly BoltCursor _entryCursor;
-    private (int Start, int Length) _keyRange;
-    private (int Start, int Length) _valueRange;
+    private (int Start, int Length) _keySliceInRecord;
+    private (int Start, int Length) _valueSliceInRecord;
 
     /// <summary>Creates a cursor that is positioned before the first version.</summary>
     public KeyCursor(BoltFile database)
@@ -29,10 +29,10 @@ public sealed class KeyCursor
     public bool IsDeletion { get; private set; }
 
     /// <summary>The key. It is empty for an entry that only marks a skipped revision.</summary>
-    public ReadOnlySpan<byte> Key => _entryCursor.Value.Slice(_keyRange.Start, _keyRange.Length);
+    public ReadOnlySpan<byte> Key => _entryCursor.Value.Slice(_keySliceInRecord.Start, _keySliceInRecord.Length);
 
     /// <summary>The value.</summary>
-    public ReadOnlySpan<byte> Value => _entryCursor.Value.Slice(_valueRange.Start, _valueRange.Length);
+    public ReadOnlySpan<byte> Value => _entryCursor.Value.Slice(_valueSliceInRecord.Start, _valueSliceInRecord.Length);
 
     /// <summary>The revision in which the key was created.</summary>
     public long CreateRevision { get; private set; }
@@ -52,7 +52,7 @@ public sealed class KeyCursor
         if (!EtcdDatabase.TryReadPlace(_entryCursor.Key, out long revision, out long subRevision, out bool isDeletion) || subRevision > int.MaxValue)
             throw DamagedError("has no valid revision");
         (Revision, Order, IsDeletion) = (revision, (int)subRevision, isDeletion);
-        (_keyRange, _valueRange, CreateRevision, Version, Lease) = (default, default, 0, 0, 0);
+        (_keySliceInRecord, _valueSliceInRecord, CreateRevision, Version, Lease) = (default, default, 0, 0, 0);
         ReadOnlySpan<byte> record = _entryCursor.Value;
         ProtoReader fieldReader = new(record);
         while (fieldReader.MoveNext())
@@ -60,7 +60,7 @@ public sealed class KeyCursor
             switch (fieldReader.FieldNumber)
             {
                 case 1:
-                    _keyRange = RangeWithin(record, fieldReader.Bytes);
+                    _keySliceInRecord = LocateSliceInRecord(record, fieldReader.Bytes);
                     break;
                 case 2:
                     CreateRevision = (long)fieldReader.NumberValue;
@@ -69,19 +69,20 @@ public sealed class KeyCursor
                     Version = (long)fieldReader.NumberValue;
                     break;
                 case 5:
-                    _valueRange = RangeWithin(record, fieldReader.Bytes);
+                    _valueSliceInRecord = LocateSliceInRecord(record, fieldReader.Bytes);
                     break;
                 case 6:
                     Lease = (long)fieldReader.NumberValue;
                     break;
             }
         }
-        if (fieldReader.IsMalformed || (_keyRange.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
+        if (fieldReader.IsMalformed
+            || (_keySliceInRecord.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
             throw DamagedError("is not a valid key-value record");
         return true;
     }
 
-    private static (int Start, int Length) RangeWithin(ReadOnlySpan<byte> record, ReadOnlySpan<byte> part) =>
+    private static (int Start, int Length) LocateSliceInRecord(ReadOnlySpan<byte> record, ReadOnlySpan<byte> part) =>
         record.Overlaps(part, out int start) ? (start, part.Length) : default;
 
     private EtcdFileException DamagedError(string problem) =>

@@ -9,11 +9,11 @@ namespace RaftKv.EtcdFiles.Bolt;
 public sealed class KeyWriter
 {
     // Room for the field tags and the varints.
-    private const int OverheadBytesMax = 64;
+    private const int ProtobufOverheadBytesMax = 64;
 
     private readonly IBoltEntrySink _sink;
     private readonly byte[] _revisionKey = new byte[EtcdDatabase.RevisionKeyBytesMax];
-    private byte[] _record = new byte[4096];
+    private byte[] _recordBuffer = new byte[4096];
     private int _recordLength;
 
     /// <summary>Creates a writer for versions that arrive in revision order.</summary>
@@ -57,23 +57,23 @@ public sealed class KeyWriter
     private void BeginRecord(int bytes)
     {
         _recordLength = 0;
-        if (_record.Length < bytes + OverheadBytesMax)
-            _record = new byte[Math.Max(2 * _record.Length, bytes + OverheadBytesMax)];
+        if (_recordBuffer.Length < bytes + ProtobufOverheadBytesMax)
+            _recordBuffer = new byte[Math.Max(2 * _recordBuffer.Length, bytes + ProtobufOverheadBytesMax)];
     }
 
     private void EndRecord((long Revision, int Order) position, bool isDeletion) =>
         _sink.Add(
             _revisionKey.AsSpan(0, EtcdDatabase.WritePlace(_revisionKey, position.Revision, position.Order, isDeletion)),
-            _record.AsSpan(0, _recordLength));
+            _recordBuffer.AsSpan(0, _recordLength));
 
     // As in proto3, empty and zero fields are omitted.
     private void WriteBytesField(int field, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
             return;
-        _record[_recordLength++] = (byte)((field << 3) | 2);
+        _recordBuffer[_recordLength++] = (byte)((field << 3) | 2);
         WriteVarint((ulong)bytes.Length);
-        bytes.CopyTo(_record.AsSpan(_recordLength));
+        bytes.CopyTo(_recordBuffer.AsSpan(_recordLength));
         _recordLength += bytes.Length;
     }
 
@@ -81,9 +81,9 @@ public sealed class KeyWriter
     {
         if (number == 0)
             return;
-        _record[_recordLength++] = (byte)(field << 3);
+        _recordBuffer[_recordLength++] = (byte)(field << 3);
         WriteVarint((ulong)number);
     }
 
-    private void WriteVarint(ulong number) => _recordLength += Varints.Write(_record.AsSpan(_recordLength), number);
+    private void WriteVarint(ulong number) => _recordLength += Varints.Write(_recordBuffer.AsSpan(_recordLength), number);
 }

@@ -21,7 +21,7 @@ internal static class WalLocator
         // If the log in member/wal ends before the database does, etcd has continued in --wal-dir.
         if (ReadLogIfExists(defaultWalPath) is not { } defaultLog || defaultLog.LastIndex < consistentIndex)
         {
-            RequireSameRestore(memberFolder, walDirectory, consistentIndex);
+            RequireWalFromThisRestore(memberFolder, walDirectory, consistentIndex);
             return walDirectory;
         }
         if (ReadLogIfExists(walDirectory) is not { } walDirLog || EndState(walDirLog) == EndState(defaultLog))
@@ -35,7 +35,7 @@ internal static class WalLocator
 
     // Checks that the log in --wal-dir belongs to this restore. A restore writes a snapshot with term 1 at the database's last index, and records it
     // in its log.
-    private static void RequireSameRestore(string memberFolder, string walDirectory, ulong consistentIndex)
+    private static void RequireWalFromThisRestore(string memberFolder, string walDirectory, ulong consistentIndex)
     {
         string snapshotPath = Path.Combine(memberFolder, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{consistentIndex:x16}.snap"));
         if (File.Exists(snapshotPath) && ReadLogIfExists(walDirectory) is { } log && log.LastIndex > consistentIndex

@@ -34,10 +34,10 @@ internal sealed class BackplaneOutbox(Func<byte[], Task> put)
     }
 
     /// <summary>Sends the failed notifications again. Throws if that fails too, and then keeps the rest. Calls must not overlap.</summary>
-    public async Task ResendAsync()
+    public async Task ResendFailedAsync()
     {
         while (TakeBatch(out bool hasOverflowed) is var batch && (hasOverflowed || batch.Length > 0))
-            await (hasOverflowed ? SendResetAsync() : Task.WhenAll(batch.Select(SendAsync))).ConfigureAwait(false);
+            await (hasOverflowed ? SendInvalidateAllAsync() : Task.WhenAll(batch.Select(SendAsync))).ConfigureAwait(false);
     }
 
     private BackplaneMessage[] TakeBatch(out bool hasOverflowed)
@@ -54,7 +54,7 @@ internal sealed class BackplaneOutbox(Func<byte[], Task> put)
         }
     }
 
-    private async Task SendResetAsync()
+    private async Task SendInvalidateAllAsync()
     {
         try
         {

@@ -8,14 +8,14 @@ namespace RaftKv.Caching;
 /// </summary>
 internal sealed class FactoryCallCoalescer
 {
-    private readonly Dictionary<string, HashSet<WaitingCall>> _callsByKey = [];
+    private readonly Dictionary<string, HashSet<PendingGetOrCreateCall>> _callsByKey = [];
 
     /// <summary>Awaits a call to the cache, and lets it receive outcomes meanwhile.</summary>
-    public async ValueTask<T> WaitAsync<T>(string key, WaitingCall call, ValueTask<T> result)
+    public async ValueTask<T> WaitAsync<T>(string key, PendingGetOrCreateCall call, ValueTask<T> result)
     {
         if (result.IsCompleted)
             return await result.ConfigureAwait(false);
-        HashSet<WaitingCall>? calls;
+        HashSet<PendingGetOrCreateCall>? calls;
         lock (_callsByKey)
         {
             if (!_callsByKey.TryGetValue(key, out calls))
@@ -25,7 +25,7 @@ internal sealed class FactoryCallCoalescer
         try
         {
             T value = await result.ConfigureAwait(false);
-            if (call.SharedFailure is { } failure)
+            if (call.SuppressedSharedFailure is { } failure)
                 await failure.ConfigureAwait(false);
             return value;
         }
@@ -44,24 +44,24 @@ internal sealed class FactoryCallCoalescer
     {
         lock (_callsByKey)
         {
-            foreach (WaitingCall call in _callsByKey.GetValueOrDefault(key) ?? [])
+            foreach (PendingGetOrCreateCall call in _callsByKey.GetValueOrDefault(key) ?? [])
             {
                 if (call.Flags == flags)
-                    call.SharedOutcome = outcome;
+                    call.SharedFactoryOutcome = outcome;
             }
         }
     }
 
     /// <summary>One call to <c>GetOrCreateAsync</c>. Only calls with the same flags share an outcome.</summary>
-    public sealed class WaitingCall(HybridCacheEntryFlags flags)
+    public sealed class PendingGetOrCreateCall(HybridCacheEntryFlags flags)
     {
         public HybridCacheEntryFlags Flags => flags;
 
         /// <summary>The completed factory of another call, or null.</summary>
-        public Task? SharedOutcome { get; set; }
+        public Task? SharedFactoryOutcome { get; set; }
 
-        /// <summary>A failed <see cref="SharedOutcome"/> that was hidden from FusionCache, or null. The call throws its exception.</summary>
-        public Task? SharedFailure { get; set; }
+        /// <summary>A failed <see cref="SharedFactoryOutcome"/> that was hidden from FusionCache, or null. The call throws its exception.</summary>
+        public Task? SuppressedSharedFailure { get; set; }
 
         public bool HasRunFactory { get; set; }
     }

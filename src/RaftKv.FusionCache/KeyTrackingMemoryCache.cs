@@ -8,37 +8,37 @@ namespace RaftKv.Caching;
 internal sealed class KeyTrackingMemoryCache(IMemoryCache innerCache, bool isolatesKeys) : IMemoryCache
 {
     // Counts the entries of each key. Eviction callbacks run late, so the key may have a new entry by then.
-    private readonly Dictionary<object, int> _entryCounts = [];
+    private readonly Dictionary<object, int> _entryCountByKey = [];
 
     public string[] ListKeys()
     {
-        lock (_entryCounts)
-            return [.. _entryCounts.Keys.OfType<string>()];
+        lock (_entryCountByKey)
+            return [.. _entryCountByKey.Keys.OfType<string>()];
     }
 
     public ICacheEntry CreateEntry(object key)
     {
-        AdjustCount(key, 1);
-        return innerCache.CreateEntry(StoredKey(key)).RegisterPostEvictionCallback((_, _, _, _) => AdjustCount(key, -1));
+        AdjustEntryCount(key, 1);
+        return innerCache.CreateEntry(ToInnerCacheKey(key)).RegisterPostEvictionCallback((_, _, _, _) => AdjustEntryCount(key, -1));
     }
 
-    public bool TryGetValue(object key, out object? value) => innerCache.TryGetValue(StoredKey(key), out value);
+    public bool TryGetValue(object key, out object? value) => innerCache.TryGetValue(ToInnerCacheKey(key), out value);
 
-    public void Remove(object key) => innerCache.Remove(StoredKey(key));
+    public void Remove(object key) => innerCache.Remove(ToInnerCacheKey(key));
 
     public void Dispose()
     {
         // The memory cache belongs to the application, or holds only managed memory.
     }
 
-    private object StoredKey(object key) => isolatesKeys ? new IsolatedKey(key) : key;
+    private object ToInnerCacheKey(object key) => isolatesKeys ? new IsolatedKey(key) : key;
 
-    private void AdjustCount(object key, int delta)
+    private void AdjustEntryCount(object key, int delta)
     {
-        lock (_entryCounts)
+        lock (_entryCountByKey)
         {
-            if ((_entryCounts[key] = _entryCounts.GetValueOrDefault(key) + delta) == 0)
-                _entryCounts.Remove(key);
+            if ((_entryCountByKey[key] = _entryCountByKey.GetValueOrDefault(key) + delta) == 0)
+                _entryCountByKey.Remove(key);
         }
     }
 

@@ -34,15 +34,15 @@ public static class RaftKvCacheExtensions
         AttachBackplane attachBackplane = AddBackplane(builder.Services, builder.Key, prefix);
         builder.Services.AddSingleton<HybridCache>(provider =>
         {
-            FusionCacheOptions options = LocalHybridCache.CreateOptions(configure);
+            FusionCacheOptions options = FusionHybridCacheAdapter.CreateOptions(configure);
             // With a SizeLimit, store the entries in the application's memory cache, so that they count toward the limit.
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
             KeyTrackingMemoryCache entries = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
             FusionCache cache = new(options, entries, provider.GetService<ILogger<FusionCache>>());
             attachBackplane(provider, cache, options, entries);
-            return new LocalHybridCache(
-                cache, new TagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
+            return new FusionHybridCacheAdapter(
+                cache, new CacheTagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
         });
         // Adds Microsoft's options, memory cache and serializers. It keeps the HybridCache that is already registered.
         builder.Services.AddHybridCache();
@@ -95,7 +95,7 @@ public static class RaftKvCacheExtensions
     {
         // Notifications contain cache keys.
         services.AddSingleton(new ConfidentialPrefix(prefix, storeKey));
-        HistoryLimitService.Add(services, _ => storeKey);
+        DefaultHistoryLimitService.Add(services, _ => storeKey);
         return (provider, cache, options, entries) =>
         {
             IKeyValueStore store = provider.GetKeyedService<IKeyValueStore>(storeKey) ?? throw new InvalidOperationException(
@@ -103,7 +103,8 @@ public static class RaftKvCacheExtensions
                 + "If the store has a key, pass it as storeKey.");
             TimeProvider time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
             LocalCacheInvalidator invalidator = new(cache, options, entries);
-            new StoreBackplane(store, prefix, cache, invalidator, new TagEntryInitializer(cache, options), time, LoggerOf(provider)).Attach();
+            new StoreBackplane(
+                store, prefix, cache, invalidator, new CacheTagEntryInitializer(cache, options), time, LoggerOf(provider)).AttachToCache();
         };
     }
 }

@@ -15,34 +15,34 @@ namespace RaftKv.Caching;
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds nothing.")]
 internal sealed partial class StoreBackplane(
-    IKeyValueStore store, string prefix, IFusionCache cache, LocalCacheInvalidator invalidator, TagEntryInitializer tags, TimeProvider time,
+    IKeyValueStore store, string prefix, IFusionCache cache, LocalCacheInvalidator invalidator, CacheTagEntryInitializer tags, TimeProvider time,
     ILogger logger)
     : IFusionCacheBackplane
 {
     private static readonly TimeSpan ConnectTimeMax = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StuckWatchCheckInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReconnectDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stoppingSource = new();
 
     // True if the watch had a starting point before the application could use the cache.
-    private readonly TaskCompletionSource<bool> _connectedInTime = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<bool> _connectedBeforeFirstUse = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<BackplaneSubscriptionOptions> _subscription = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile KeyValue? _lastReceivedPair;
     private BackplaneOutbox _outbox = null!;
 
     // The revision up to which all notifications were received, or null before the first connection.
-    private long? _receivedRevision;
+    private long? _receivedUpToRevision;
     private long? _lastResumeRevision;
 
     /// <summary>Installs this backplane in the cache. Waits briefly for the store, so that a normal start does not have to reset the cache.</summary>
-    public void Attach()
+    public void AttachToCache()
     {
-        _outbox = new BackplaneOutbox(PutAsync);
+        _outbox = new BackplaneOutbox(PutNotificationAsync);
         cache.SetupBackplane(this);
         _ = Task.Run(RunAsync);
-        _connectedInTime.Task.Wait(ConnectTimeMax);
-        _connectedInTime.TrySetResult(false);
+        _connectedBeforeFirstUse.Task.Wait(ConnectTimeMax);
+        _connectedBeforeFirstUse.TrySetResult(false);
     }
 
     public void Subscribe(BackplaneSubscriptionOptions options) => _subscription.TrySetResult(options);
@@ -89,7 +89,7 @@ internal sealed partial class StoreBackplane(
     private async ValueTask<byte[]> GetChannelKeyAsync() =>
         Encoding.UTF8.GetBytes(prefix + (await _subscription.Task.ConfigureAwait(false)).ChannelName);
 
-    private async Task PutAsync(byte[] notification) =>
+    private async Task PutNotificationAsync(byte[] notification) =>
         await store.PutAsync(await GetChannelKeyAsync().ConfigureAwait(false), notification).ConfigureAwait(false);
 
     private async Task RunAsync()
@@ -104,7 +104,7 @@ internal sealed partial class StoreBackplane(
             {
                 RangeResult initialRead = await store.RangeAsync(
                     KeyRange.Single(key), cancellationToken: _stoppingSource.Token).ConfigureAwait(false);
-                bool isReconnection = !_connectedInTime.TrySetResult(true);
+                bool isReconnection = !_connectedBeforeFirstUse.TrySetResult(true);
                 long startRevision = await ChooseStartRevisionAsync(initialRead, isReconnection, subscription).ConfigureAwait(false);
                 lastLoggedError = null;
                 await subscription.ConnectHandlerAsync!(new BackplaneConnectionInfo(isReconnection)).ConfigureAwait(false);
@@ -113,7 +113,7 @@ internal sealed partial class StoreBackplane(
             catch (Exception failure)
             {
                 // An embedded store closes before the services are disposed.
-                if (_stoppingSource.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
+                if (_stoppingSource.IsCancellationRequested || (UnderlyingStoreAccessor.IsEmbedded(store) && failure is ObjectDisposedException))
                     return;
                 if (failure.Message != lastLoggedError)
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);
@@ -127,13 +127,14 @@ internal sealed partial class StoreBackplane(
     private async Task<long> ChooseStartRevisionAsync(RangeResult initialRead, bool isReconnection, BackplaneSubscriptionOptions subscription)
     {
         KeyValue? storedPair = initialRead.Items.SingleOrDefault();
-        bool hasMissedMessages = _receivedRevision is null ? isReconnection : !AreSame(storedPair, _lastReceivedPair);
-        if (hasMissedMessages && storedPair?.ModRevision > _receivedRevision && _lastResumeRevision != _receivedRevision)
-            return (_lastResumeRevision = _receivedRevision).Value;
+        bool hasMissedMessages = _receivedUpToRevision is null ? isReconnection : !AreSame(storedPair, _lastReceivedPair);
+        if (hasMissedMessages && storedPair?.ModRevision > _receivedUpToRevision && _lastResumeRevision != _receivedUpToRevision)
+            return (_lastResumeRevision = _receivedUpToRevision).Value;
         // A new cluster's first election often delays the first connection. Do not log the reset in that case, unless a notification is stored.
         if (hasMissedMessages)
-            await ResetAsync(subscription, shouldLog: _receivedRevision is not null || storedPair is not null).ConfigureAwait(false);
-        (_lastReceivedPair, _receivedRevision) = (storedPair, initialRead.Revision);
+            await InvalidateLocalCacheAsync(
+                subscription, shouldLog: _receivedUpToRevision is not null || storedPair is not null).ConfigureAwait(false);
+        (_lastReceivedPair, _receivedUpToRevision) = (storedPair, initialRead.Revision);
         return initialRead.Revision;
     }
 
@@ -158,7 +159,7 @@ internal sealed partial class StoreBackplane(
                 // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
                 if (AreSame(change.Previous, _lastReceivedPair) && ParseMessage(change.Current) is { } message)
                 {
-                    await tags.EnsureForKeyAsync(message.CacheKey!).ConfigureAwait(false);
+                    await tags.EnsureEntryIfTagKeyAsync(message.CacheKey!).ConfigureAwait(false);
                     // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
                     // second level.
                     if (!cache.HasDistributedCache)
@@ -167,9 +168,9 @@ internal sealed partial class StoreBackplane(
                 }
                 else
                 {
-                    await ResetAsync(subscription).ConfigureAwait(false);
+                    await InvalidateLocalCacheAsync(subscription).ConfigureAwait(false);
                 }
-                (_lastReceivedPair, _receivedRevision) = (change.Current, change.Revision);
+                (_lastReceivedPair, _receivedUpToRevision) = (change.Current, change.Revision);
             }
         }
     }
@@ -178,10 +179,10 @@ internal sealed partial class StoreBackplane(
     // a lower revision.
     private async Task DetectStuckWatchAsync(byte[] key, CancellationToken token)
     {
-        using PeriodicTimer timer = new(CheckInterval, time);
+        using PeriodicTimer timer = new(StuckWatchCheckInterval, time);
         for (long expectedRevision = 0; await timer.WaitForNextTickAsync(token).ConfigureAwait(false);)
         {
-            await _outbox.ResendAsync().ConfigureAwait(false);
+            await _outbox.ResendFailedAsync().ConfigureAwait(false);
             KeyValue? receivedPair = _lastReceivedPair;
             KeyValue? storedPair = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
             (long receivedRevision, long storedRevision) = (receivedPair?.ModRevision ?? 0, storedPair?.ModRevision ?? 0);
@@ -191,7 +192,7 @@ internal sealed partial class StoreBackplane(
         }
     }
 
-    private async Task ResetAsync(BackplaneSubscriptionOptions subscription, bool shouldLog = true)
+    private async Task InvalidateLocalCacheAsync(BackplaneSubscriptionOptions subscription, bool shouldLog = true)
     {
         await invalidator.InvalidateAllAsync(subscription.IncomingMessageHandlerAsync!, _stoppingSource.Token).ConfigureAwait(false);
         if (shouldLog)

@@ -29,7 +29,7 @@ internal sealed class CompletionTransactionBuilder
     }
 
     /// <summary>Refuses further transactions, and returns the collected ones as one.</summary>
-    public Transaction Seal()
+    public Transaction SealAndCombine()
     {
         lock (_transactions)
             _isSealed = true;

@@ -19,7 +19,7 @@ internal static class EndpointAuthorizationInspector
     /// Whether an endpoint with the given metadata marker neither requires authorization nor explicitly allows anonymous access. Always false in
     /// Development. Call it after the application has started.
     /// </summary>
-    public static bool IsUnprotected(IServiceProvider services, object marker) =>
+    public static bool HasUnprotectedEndpoint(IServiceProvider services, object marker) =>
         services.GetService<IHostEnvironment>()?.IsDevelopment() != true
         && services.GetRequiredService<EndpointDataSource>().Endpoints.Any(
             endpoint => endpoint.Metadata.Contains(marker) && !AllowsAnonymous(endpoint) && !RequiresAuthorization(endpoint, services));

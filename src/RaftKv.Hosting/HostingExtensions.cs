@@ -23,7 +23,7 @@ public static class HostingExtensions
     private const string ClustersSectionName = "Clusters";
 
     // Subsections that are not options of the default store. "Client" belongs to AddRaftKvClient.
-    private static readonly string[] OtherSections = [ClustersSectionName, "Client"];
+    private static readonly string[] NonOptionSectionNames = [ClustersSectionName, "Client"];
 
     /// <summary>Adds a store that is configured by the section <c>RaftKv</c>.</summary>
     /// <param name="builder">The application.</param>
@@ -78,7 +78,7 @@ public static class HostingExtensions
             options.Configure<IServiceProvider>((target, provider) => BindOptions(target, provider, key))
                 .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
-            services.AddKeyedSingleton(key, (provider, _) => new StoreServiceContext(provider, key).Register(CreateStore(provider, name)));
+            services.AddKeyedSingleton(key, (provider, _) => new StoreServiceProviderBinding(provider, key).Register(CreateStore(provider, name)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
             services.AddSingleton<IHostedService>(provider => new StoreLifetimeService(
                 builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name),
@@ -97,7 +97,8 @@ public static class HostingExtensions
             return;
         IConfigurationSection section = configuration.GetSection(SectionName);
         if (key is null)
-            OptionsReader.Read(section, options, static other => OtherSections.Contains(other, StringComparer.OrdinalIgnoreCase), configuration);
+            OptionsReader.Read(
+                section, options, static other => NonOptionSectionNames.Contains(other, StringComparer.OrdinalIgnoreCase), configuration);
         else
             OptionsReader.Read(section.GetSection(ClustersSectionName).GetSection(key), options, static _ => false, configuration);
     }
@@ -107,12 +108,13 @@ public static class HostingExtensions
         RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name);
         ILoggerFactory? loggerFactory = provider.GetService<ILoggerFactory>();
         StoreOptionsConverter converter = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
-        DataDirectoryReservation? reservation = DataDirectoryReservation.CandidateCount(options) is > 1 and var count
-            ? DataDirectoryReservation.Reserve(converter.CreateOptions(null).DataDirectory!, count)
+        DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var count
+            ? DataDirectoryReservation.ReserveFirstFree(converter.CreateOptions(null).DataDirectory!, count)
             : null;
         options.DataDirectory ??= reservation?.Path;
         KeyValueStore store = KeyValueStore.Prepare(converter.CreateOptions(loggerFactory), opensOnDemand: true);
-        store.Operations.JobAndQueueHandler = new JobAndQueueOperations(store, provider.GetService<TimeProvider>() ?? TimeProvider.System).ServeAsync;
+        store.Operations.JobAndQueueHandler = new JobAndQueueAdminHandler(
+            store, provider.GetService<TimeProvider>() ?? TimeProvider.System).RunAndSerializeAsync;
         if (reservation is not null)
             _ = store.Completion.ContinueWith(
                 _ => reservation.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);

@@ -17,7 +17,7 @@ internal static class HttpCallerIdentity
     public static string? UserOf(HttpContext context)
     {
         ClaimsIdentity? identity = context.User.Identities.FirstOrDefault(static candidate => candidate.IsAuthenticated);
-        return context.Items[AuditEntry.UserNameItemKey] as string
+        return context.Items[AuditEntry.UserNameHttpItemKey] as string
             ?? identity?.Name ?? identity?.FindFirst(static claim => claim.Type is ClaimTypes.NameIdentifier or "sub")?.Value
             ?? context.Connection.ClientCertificate?.Subject;
     }

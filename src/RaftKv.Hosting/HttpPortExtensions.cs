@@ -23,16 +23,17 @@ public static class HttpPortExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         IServiceCollection services = builder.Services;
-        if (!services.Any(static service => service.ServiceType == typeof(PeerUpgradeMiddleware)))
+        if (!services.Any(static service => service.ServiceType == typeof(PeerHttpUpgradeMiddleware)))
         {
-            services.AddSingleton<PeerUpgradeMiddleware>();
+            services.AddSingleton<PeerHttpUpgradeMiddleware>();
             // The first filter is the outermost, so peer requests also bypass host filtering.
-            services.Insert(0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerUpgradeMiddleware>()));
-            DeferredStopServer.Decorate(services);
+            services.Insert(
+                0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerHttpUpgradeMiddleware>()));
+            DeferredStopKestrelWrapper.WrapKestrel(services);
         }
         string name = builder.Key ?? Options.DefaultName;
         services.AddOptions<RaftKvOptions>(name)
-            .Configure<PeerUpgradeMiddleware>(
+            .Configure<PeerHttpUpgradeMiddleware>(
                 static (options, endpoint) => options.Connections = new HttpConnectionProvider(options, endpoint.GetBoundAddressesAsync))
             .Validate(
                 static options => options.InMemory || options.SharedSecret is not null || options.Certificates is not null

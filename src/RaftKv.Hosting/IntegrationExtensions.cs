@@ -80,7 +80,7 @@ public static class IntegrationExtensions
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             ILogger logger = provider.GetRequiredService<ILogger<KeyValueStore>>();
-            ValidatingSettingsPublisher publisher = new(configurationProvider, new OptionsBindingTester(builder.Services, provider), logger);
+            ValidatingSettingsPublisher publisher = new(configurationProvider, new OptionsBindingValidator(builder.Services, provider), logger);
             CancellationToken applicationStarted = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted
                 ?? new CancellationToken(canceled: true);
             return new LiveSettingsWatcher(builder.GetStoreOrClient(provider), prefix, publisher, catchUpTracker, logger, applicationStarted);

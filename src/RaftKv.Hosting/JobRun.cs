@@ -5,7 +5,7 @@ namespace RaftKv.Hosting;
 /// <summary>One attempt to complete a due time of an <see cref="IScheduledJob"/>. This class is thread-safe.</summary>
 public sealed class JobRun
 {
-    private readonly CompletionTransactionBuilder _writes = new();
+    private readonly CompletionTransactionBuilder _completionWrites = new();
 
     /// <summary>Creates a run, for a unit test of a job. Nothing is committed; inspect <see cref="CompletionTransaction"/> instead.</summary>
     /// <param name="dueTime">The scheduled time.</param>
@@ -22,7 +22,7 @@ public sealed class JobRun
     public long FencingToken { get; }
 
     /// <summary>The conditions and writes that were passed to <see cref="CommitOnCompletion"/> so far, as one transaction.</summary>
-    public Transaction CompletionTransaction => _writes.Combine();
+    public Transaction CompletionTransaction => _completionWrites.Combine();
 
     /// <summary>
     /// Adds a transaction that is committed atomically with the completion, after the job has returned. Its writes happen exactly once for the due
@@ -32,8 +32,8 @@ public sealed class JobRun
     /// <remarks>The transactions of several calls are combined into one, so they must not write the same key.</remarks>
     /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
     /// <exception cref="InvalidOperationException">The job has already returned.</exception>
-    public void CommitOnCompletion(Transaction transaction) => _writes.Add(transaction);
+    public void CommitOnCompletion(Transaction transaction) => _completionWrites.Add(transaction);
 
     /// <summary>Ends the run, and returns everything that it wants to commit as one transaction.</summary>
-    internal Transaction SealWrites() => _writes.Seal();
+    internal Transaction SealCompletionWrites() => _completionWrites.SealAndCombine();
 }

@@ -35,7 +35,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     protected virtual TimeSpan TimeToLive => DefaultOptions.TimeToLive;
 
     // A pause between leaderships. Without it, work that returns immediately would cause elections as fast as the cluster can write.
-    private static readonly TimeSpan CampaignDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DelayBetweenCampaigns = TimeSpan.FromSeconds(1);
 
     private static HoldOptions DefaultOptions { get; } = new();
 
@@ -44,7 +44,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        await LeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
+        await ShutdownLeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
     }
 
     /// <summary>Does the work while this replica is the leader.</summary>
@@ -61,10 +61,10 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     {
         TraceSuppressor.Suppress();
         BackgroundWorkGate gate = BackgroundWorkGate.Of(Store);
-        if (!gate.Allows($"The leader service {GetType().Name}"))
+        if (!gate.AllowsWork($"The leader service {GetType().Name}"))
             return;
         byte[] replicaName = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
-        CrossVersionElection election = new(Store, ElectionName, replicaName, new HoldOptions { TimeToLive = TimeToLive });
+        CrossAssemblyVersionElection election = new(Store, ElectionName, replicaName, new HoldOptions { TimeToLive = TimeToLive });
         while (!stoppingToken.IsCancellationRequested)
         {
             try
@@ -82,13 +82,14 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                 // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
                 do
-                    await Task.Delay(CampaignDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, stoppingToken).ConfigureAwait(
+                        ConfigureAwaitOptions.SuppressThrowing);
                 while (faultPersists() && !stoppingToken.IsCancellationRequested);
             }
-            catch (Exception failure) when (FailureClassifier.IsTransient(Store, failure))
+            catch (Exception failure) when (TransientFailureClassifier.IsTransient(Store, failure))
             {
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
-                await Task.Delay(CampaignDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -100,7 +101,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
         try
         {
             await LeadAsync(leadership, leadership.Lost).ConfigureAwait(false);
-            await Task.Delay(CampaignDelay, TimeProvider.System, leadership.Lost).ConfigureAwait(false);
+            await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, leadership.Lost).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (leadership.Lost.IsCancellationRequested)
         {

@@ -35,9 +35,9 @@ public sealed class QueueDelivery<T>
     public long FencingToken { get; init; }
 
     /// <summary>The transactions passed to <see cref="CommitOnCompletion"/> so far, combined into one. A unit test can inspect or run it.</summary>
-    public Transaction CompletionTransaction => Writes.Combine();
+    public Transaction CompletionTransaction => CompletionWrites.Combine();
 
-    internal CompletionTransactionBuilder Writes { get; } = new();
+    internal CompletionTransactionBuilder CompletionWrites { get; } = new();
 
     /// <summary>
     /// Adds a transaction that is committed atomically with the completion, after the handler has returned. Its writes happen exactly once for the
@@ -47,5 +47,5 @@ public sealed class QueueDelivery<T>
     /// <remarks>The transactions of several calls are combined into one, so they must not write the same key.</remarks>
     /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
     /// <exception cref="InvalidOperationException">The handler has already returned.</exception>
-    public void CommitOnCompletion(Transaction transaction) => Writes.Add(transaction);
+    public void CommitOnCompletion(Transaction transaction) => CompletionWrites.Add(transaction);
 }

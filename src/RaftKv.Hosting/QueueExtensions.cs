@@ -31,7 +31,7 @@ public static class QueueExtensions
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentNullException.ThrowIfNull(type);
         QueueHandlerOptions handlerOptions = options ?? new QueueHandlerOptions();
-        if (handlerOptions.FindProblem() is { } problem)
+        if (handlerOptions.FindValidationError() is { } problem)
             throw new ArgumentException($"The handler of the queue '{name}' has an invalid option. {problem}", nameof(options));
         QueueServiceKey key = new(builder.Key, name, IsHandler: true);
         if (!TryRegister(builder, key))

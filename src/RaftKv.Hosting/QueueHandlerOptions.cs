@@ -32,13 +32,13 @@ public sealed class QueueHandlerOptions
     internal TakeOptions ToTakeOptions() =>
         new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = System.Threading.Timeout.InfiniteTimeSpan };
 
-    internal TimeSpan DelayAfterFailure(int attempt) => Backoff.Delay(RetryDelay, RetryDelayMax, attempt);
+    internal TimeSpan DelayAfterFailure(int attempt) => Backoff.DelayAfterFailures(RetryDelay, RetryDelayMax, attempt);
 
     /// <summary>The delay after an attempt that may have crashed its replica. That replica should be back before another tries the item.</summary>
-    internal TimeSpan DelayAfterCrash(int attempt) => Backoff.Delay(2 * TimeToLive, 60 * TimeToLive, attempt);
+    internal TimeSpan DelayAfterCrash(int attempt) => Backoff.DelayAfterFailures(2 * TimeToLive, 60 * TimeToLive, attempt);
 
     /// <summary>Describes the first option that is out of range, or returns null.</summary>
-    internal string? FindProblem() =>
+    internal string? FindValidationError() =>
         ConcurrencyMax is < 1 or > 10_000 ? $"ConcurrencyMax is {ConcurrencyMax}, but must be between 1 and 10,000."
         : AttemptsMax < 1 ? $"AttemptsMax is {AttemptsMax}, but must be 1 or more, or null for no limit."
         : RetryDelay < TimeSpan.Zero ? $"RetryDelay is {RetryDelay}, but must not be negative."

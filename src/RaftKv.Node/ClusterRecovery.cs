@@ -146,7 +146,7 @@ public static class ClusterRecovery
         StorageExceptionTranslator.Run(() =>
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
-            using DataDirectory directory = DataDirectory.Acquire(root, ownsRoot: options.Storage is null);
+            using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot: options.Storage is null);
             DataDirectorySeeder.Create(directory, options, groups);
             return directory;
         });
@@ -159,7 +159,7 @@ public static class ClusterRecovery
         string newClusterId,
         Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
     {
-        using DataDirectory directory = DataDirectory.Acquire(root, owns);
+        using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, owns);
         if (!NodeOptionsValidator.IsValidClusterId(newClusterId))
             throw InvalidOptionsError("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
         NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectoryError(root.Path);
@@ -174,7 +174,7 @@ public static class ClusterRecovery
         NodeIdentity currentIdentity = IdentityFile.Read(root)!;
         if (currentIdentity.ClusterId == newClusterId)
             throw InvalidOptionsError($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
-        using WriteAheadLog log = directory.OpenCurrentLog();
+        using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
         List<ForceNewClusterOperation.GroupInspection> groups =
             [.. ForceNewClusterOperation.InspectGroups(log, currentIdentity.NodeId, CreateAppliedPositionReader(directory, machineApplied))];
         if (groups.TrueForAll(inspection => inspection.SkipReason is not null))
@@ -185,7 +185,7 @@ public static class ClusterRecovery
             { Error = RaftKvError.WrongDirectory };
         }
         NodeIdentity newIdentity = currentIdentity with { ClusterId = newClusterId };
-        ForceNewClusterOperation.Begin(root, log, newIdentity, groups);
+        ForceNewClusterOperation.MoveToNewCluster(root, log, newIdentity, groups);
         return CreateResult(currentIdentity.ClusterId, newIdentity, groups);
     }
 
@@ -194,7 +194,7 @@ public static class ClusterRecovery
         ? null
         : group =>
         {
-            using IStorageDirectory files = directory.OpenStore(group);
+            using IStorageDirectory files = directory.OpenStateMachineDirectory(group);
             return machineApplied(group, files);
         };
 

@@ -18,7 +18,7 @@ public interface IRaftNode
     TimeProvider Time => TimeProvider.System;
 
     /// <summary>Returns a random number for use as a unique ID. In a simulation, the seed determines it.</summary>
-    long DrawNumber() => Scheduler.Of(Time).NextRandom();
+    long DrawNumber() => Scheduler.FromTimeProvider(Time).NextRandom();
 
     /// <summary>The node's status, at most one tick out of date. A change of role or leader shows immediately.</summary>
     RaftNodeStatus Status { get; }
@@ -70,7 +70,7 @@ public interface IRaftNode
     {
         // An application's own implementation cannot override this method, and has no other way to report changes.
         while (Status is { StopReason: null } status && !condition(status))
-            await Task.Delay(TimeSpan.FromMilliseconds(20), Scheduler.Of(Time), cancellationToken).InPlace();
+            await Task.Delay(TimeSpan.FromMilliseconds(20), Scheduler.FromTimeProvider(Time), cancellationToken).InPlace();
     }
 
     /// <inheritdoc cref="RaftNode.StopAsync"/>

@@ -37,13 +37,13 @@ public static class MemberLookup
         };
         MembershipRequest request = new(new GroupId(0), MembershipChange.LookupByAddress(address));
         MembershipClient client = new(new PeerConnector(options, static () => ""));
-        MembershipCallResult reply = await DedicatedThread
-            .RunAsync("RaftKv lookup", () => client.Send(NodeId.None, through, request, cancellationToken)).InPlace();
+        MembershipCallResult reply = await DedicatedThreadContext
+            .RunOnNewThreadAsync("RaftKv lookup", () => client.Send(NodeId.None, through, request, cancellationToken)).InPlace();
         if (reply.Response is { } response)
             return response.Status == MembershipResponseStatus.Done ? response.Leader : null;
         throw new RaftKvException($"The lookup at {through} failed: {reply.Reason}.", WriteOutcome.NotApplied)
         {
-            Error = reply.Code == RefusalCode.WrongCluster ? RaftKvError.InvalidOptions : RaftKvError.Timeout,
+            Error = reply.Code == HandshakeRefusalCode.WrongCluster ? RaftKvError.InvalidOptions : RaftKvError.Timeout,
         };
     }
 }

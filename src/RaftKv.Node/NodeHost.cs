@@ -79,9 +79,9 @@ public sealed class NodeHost : IAsyncDisposable
     {
         NodeOptionsValidator.ThrowIfInvalid(options);
         if (options.UsesDiscovery)
-            throw InvalidOptions("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
+            throw InvalidOptionsError("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
         cancellationToken.ThrowIfCancellationRequested();
-        HostRuntime runtime = await DedicatedThread.RunAsync(
+        HostRuntime runtime = await DedicatedThreadContext.RunOnNewThreadAsync(
             "RaftKv opening", () => StorageExceptionTranslator.Run(() => HostRuntime.Open(options))).InPlace();
         runtime.EnableSharedLogCompaction();
         runtime.Start();
@@ -109,7 +109,9 @@ public sealed class NodeHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(machine);
         return OpenGroupAsync(
-            group, members, machine is InMemoryStateMachine ? _runtime.MachineFactory(group, _ => machine) : _ => machine, cancellationToken);
+            group, members, machine is InMemoryStateMachine
+                ? _runtime.CreateStateMachineFactory(group, _ => machine)
+                : _ => machine, cancellationToken);
     }
 
     /// <summary>Starts a group with a state machine that keeps its files in the host's directory.</summary>
@@ -130,7 +132,7 @@ public sealed class NodeHost : IAsyncDisposable
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(openMachine);
-        return OpenGroupAsync(group, members, _runtime.MachineFactory(group, openMachine), cancellationToken);
+        return OpenGroupAsync(group, members, _runtime.CreateStateMachineFactory(group, openMachine), cancellationToken);
     }
 
     /// <summary>
@@ -151,7 +153,7 @@ public sealed class NodeHost : IAsyncDisposable
         });
         try
         {
-            await TrackAsync(ForgetGroup, cancellationToken).InPlace();
+            await RunTrackedOperationAsync(ForgetGroup, cancellationToken).InPlace();
         }
         finally
         {
@@ -175,10 +177,10 @@ public sealed class NodeHost : IAsyncDisposable
         ReserveGroupId(group, "is already running on this host");
         GroupRuntime Open() =>
             StorageExceptionTranslator.Run(() => new GroupRuntime(group, initialMembers, _options, _runtime, openMachine, ownsHost: false))
-                .RequireSupportedFormat();
+                .RequireSupportedLogFormat();
         try
         {
-            GroupRuntime runtime = await TrackAsync(Open, cancellationToken).InPlace();
+            GroupRuntime runtime = await RunTrackedOperationAsync(Open, cancellationToken).InPlace();
             RaftNode node = new(_options, runtime);
             Register(group, node);
             runtime.Start();
@@ -198,22 +200,22 @@ public sealed class NodeHost : IAsyncDisposable
         {
             RequireOpen();
             if (_groups.TryGetValue(group, out RaftNode? node) && node?.Stopped.IsCompleted != true)
-                throw InvalidOptions($"Group {group} {refusalMessage}.");
-            if (node is { AreWritesDone: false })
+                throw InvalidOptionsError($"Group {group} {refusalMessage}.");
+            if (node is { AreLogWritesDone: false })
                 throw PendingWritesError(group);
             _groups[group] = null;
         }
     }
 
     // Starts an operation that uses the directory, and tracks it so that closing waits for it.
-    private Task<T> TrackAsync<T>(Func<T> action, CancellationToken cancellationToken)
+    private Task<T> RunTrackedOperationAsync<T>(Func<T> action, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         lock (_lock)
         {
             RequireOpen();
             _inFlightTasks.RemoveWhere(static task => task.IsCompleted);
-            Task<T> task = DedicatedThread.RunAsync("RaftKv opening", action);
+            Task<T> task = DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", action);
             _inFlightTasks.Add(task);
             return task;
         }
@@ -232,7 +234,7 @@ public sealed class NodeHost : IAsyncDisposable
     private void RequireOpen()
     {
         if (_disposeTask is not null)
-            throw StopReasons.Stopped();
+            throw NodeErrorFactory.Stopped();
     }
 
     private async Task CloseWhenFaultedAsync()
@@ -271,6 +273,6 @@ public sealed class NodeHost : IAsyncDisposable
         WriteOutcome.NotApplied)
     { Error = RaftKvError.NoSpace };
 
-    private static RaftKvException InvalidOptions(string message) =>
+    private static RaftKvException InvalidOptionsError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

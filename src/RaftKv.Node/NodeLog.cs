@@ -8,7 +8,7 @@ namespace RaftKv.Node;
 internal static partial class NodeLog
 {
     /// <summary>The logger category of all these messages.</summary>
-    public const string Category = "RaftKv.Node.RaftNode";
+    public const string LoggerCategory = "RaftKv.Node.RaftNode";
 
     [LoggerMessage(1, LogLevel.Information,
         "Node {Node}, group {Group} of cluster {Cluster} started: term {Term}, log to {Last}, applied to {Applied}")]

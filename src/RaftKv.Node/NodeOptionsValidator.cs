@@ -8,7 +8,7 @@ namespace RaftKv.Node;
 internal static class NodeOptionsValidator
 {
     // Rounding and clock drift take four ticks off the election timeout, so a shorter one leaves no usable lease.
-    private const int LeaseElectionTicksMin = 6;
+    private const int ElectionTicksMinForLeases = 6;
 
     private const int ClusterIdLengthMax = 64;
     private const int VotersMax = 9;
@@ -30,7 +30,7 @@ internal static class NodeOptionsValidator
     public static IReadOnlyList<string> FindErrors(RaftNodeOptions options) =>
         [.. options.ConfigurationErrors, .. IdentityErrors(options), .. NetworkOptionErrors(options), .. AddressErrors(options),
             .. PeerErrors(options),
-            .. SettingTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options)];
+            .. OptionsPropertyTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options)];
 
     /// <summary>Whether a text is a valid cluster name.</summary>
     public static bool IsValidClusterId(string? text) =>
@@ -55,7 +55,7 @@ internal static class NodeOptionsValidator
             return false;
         return string.IsNullOrWhiteSpace(dataDirectory) || dataDirectory.Contains('\0', StringComparison.Ordinal)
             || Path.GetRelativePath(dataDirectory, logDirectory)
-                .Split(Path.DirectorySeparatorChar)[0] is not ("." or DataDirectoryNames.Store or "groups");
+                .Split(Path.DirectorySeparatorChar)[0] is not ("." or DataDirectoryNames.StoreFolder or "groups");
     }
 
     private static IEnumerable<string> IdentityErrors(RaftNodeOptions options)
@@ -115,7 +115,7 @@ internal static class NodeOptionsValidator
             yield return "JoinThrough must be an IPEndPoint or a DnsEndPoint.";
         if (options.Address is { } address && !MemberEndPoint.IsValid(address))
             yield return "Address must be an IPEndPoint or a DnsEndPoint.";
-        if (options.JoinThrough is not null && options.Address is null && (options.Listen ?? SocketEndPoint(options)) is { } listenAddress
+        if (options.JoinThrough is not null && options.Address is null && (options.Listen ?? ListenSocketEndPoint(options)) is { } listenAddress
             && (listenAddress.Address.Equals(IPAddress.Any) || listenAddress.Address.Equals(IPAddress.IPv6Any)))
         {
             yield return $"A node that listens on {listenAddress} and joins a cluster needs Address, so that the members can reach it.";
@@ -144,7 +144,7 @@ internal static class NodeOptionsValidator
             yield return $"JoinThrough is {MemberEndPoint.ToText(options.JoinThrough)}, but must be the address and port of a running member.";
         EndPoint[] members = [.. options.Members.Values.Where(static address => address is IPEndPoint or DnsEndPoint)];
         if (Array.Find(members, static address => !AddressParser.IsConnectable(address)) is { } wildcard
-            && !new Discovery.StaticPeerSource([.. members.Where(AddressParser.IsConnectable)]).IsLoopback)
+            && !new Discovery.StaticPeerSource([.. members.Where(AddressParser.IsConnectable)]).AreAllLoopback)
         {
             yield return $"Members contains {MemberEndPoint.ToText(wildcard)}, but each entry must be {ExpectedAddressText}.";
         }
@@ -178,10 +178,10 @@ internal static class NodeOptionsValidator
             yield return $"{name} finds the members and their IDs automatically over TCP, so it conflicts with {conflictingOption}: "
                 + $"leave {conflictingOption} out.";
 
-        IPEndPoint? listenAddress = options.Listen ?? SocketEndPoint(options);
+        IPEndPoint? listenAddress = options.Listen ?? ListenSocketEndPoint(options);
         bool isLocal = options.Connections is null && (listenAddress is null || IPAddress.IsLoopback(listenAddress.Address))
-            && options.PeerList?.IsLoopback != false;
-        if (options.Peers is not null && options.PeerList is null)
+            && options.ParsedPeers?.AreAllLoopback != false;
+        if (options.Peers is not null && options.ParsedPeers is null)
         {
             yield return $"Peers is '{SecretRedactor.Redact($"{options.Peers}")}', but must be names or addresses with ports, such as "
                 + "orders.shop.svc:7001 or [fd00::1]:7001.";
@@ -195,14 +195,14 @@ internal static class NodeOptionsValidator
         }
     }
 
-    private static IPEndPoint? SocketEndPoint(RaftNodeOptions options) => options.ListenSocket?.LocalEndPoint as IPEndPoint;
+    private static IPEndPoint? ListenSocketEndPoint(RaftNodeOptions options) => options.ListenSocket?.LocalEndPoint as IPEndPoint;
 
     private static IEnumerable<string> TimingErrors(RaftNodeOptions options)
     {
         if (options.ElectionTicks <= options.HeartbeatTicks || options.ElectionTicks > 10_000)
             yield return $"ElectionTicks is {options.ElectionTicks}, but must be more than HeartbeatTicks and at most 10,000.";
-        if (options.LeaseReads && options.ElectionTicks < LeaseElectionTicksMin)
-            yield return $"ElectionTicks is {options.ElectionTicks}, but LeaseReads needs {LeaseElectionTicksMin} or more to hold a lease.";
+        if (options.LeaseReads && options.ElectionTicks < ElectionTicksMinForLeases)
+            yield return $"ElectionTicks is {options.ElectionTicks}, but LeaseReads needs {ElectionTicksMinForLeases} or more to hold a lease.";
         if (options.RequestTimeout < options.TickInterval || options.RequestTimeout > TimeSpan.FromHours(1))
             yield return $"RequestTimeout is {options.RequestTimeout}, but must be at least TickInterval and at most one hour.";
     }

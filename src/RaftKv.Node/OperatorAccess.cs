@@ -40,12 +40,12 @@ public sealed class OperatorAccess
             return connection;
 
         // If TLS failed, retry without it, only to learn the member's reason. That handshake has no credentials and is never accepted.
-        bool lacksTls = refusal!.Code == RefusalCode.TlsFailed;
+        bool lacksTls = refusal!.Code == HandshakeRefusalCode.TlsFailed;
         if (lacksTls)
         {
             (connection, HandshakeRefusal? plaintextRefusal) = TryConnect(address, patience, isSecured: false, cancellationToken);
             connection?.Dispose();
-            refusal = plaintextRefusal is { IsRemote: true, Code: not RefusalCode.TlsRequired } ? plaintextRefusal : refusal;
+            refusal = plaintextRefusal is { WasSentByPeer: true, Code: not HandshakeRefusalCode.TlsRequired } ? plaintextRefusal : refusal;
         }
         throw CreateRefusalError(addressText, refusal, lacksTls);
     }
@@ -91,7 +91,8 @@ public sealed class OperatorAccess
     private RaftKvException CreateRefusalError(string addressText, HandshakeRefusal refusal, bool lacksTls)
     {
         // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
-        if (refusal.IsRemote && (refusal.Code == RefusalCode.Malformed || (lacksTls && refusal.Code == RefusalCode.SecretMissing)))
+        if (refusal.WasSentByPeer
+            && (refusal.Code == HandshakeRefusalCode.Malformed || (lacksTls && refusal.Code == HandshakeRefusalCode.SecretMissing)))
         {
             return CreateError(
                 RaftKvError.FormatNotSpoken,
@@ -100,15 +101,15 @@ public sealed class OperatorAccess
         string reason = refusal.TextWithoutPrefix.TrimEnd('.');
         string? advice = refusal.Code switch
         {
-            RefusalCode.OperatorsNotServed => "does not accept operator connections on this port. A server accepts them on its client port. "
+            HandshakeRefusalCode.OperatorsNotServed => "does not accept operator connections on this port. A server accepts them on its client port. "
                 + "An application accepts them once its store is open, unless ServesOperators is off",
-            RefusalCode.Unsecured =>
+            HandshakeRefusalCode.Unsecured =>
                 "does not accept operator connections, because its cluster has neither a shared secret nor certificates. Set one of them",
-            RefusalCode.WrongSecret => "has another shared secret",
-            RefusalCode.WrongCluster => $"does not belong to cluster {ClusterId}. Specify its ClusterId",
+            HandshakeRefusalCode.WrongSecret => "has another shared secret",
+            HandshakeRefusalCode.WrongCluster => $"does not belong to cluster {ClusterId}. Specify its ClusterId",
             // This may also be another cluster, because a refusal in that cluster's frame format cannot be read.
-            RefusalCode.SecretMissing => $"does not belong to cluster {ClusterId}, or is secured by another secret or certificate",
-            _ when refusal.IsRemote => $"refused the connection: {reason}",
+            HandshakeRefusalCode.SecretMissing => $"does not belong to cluster {ClusterId}, or is secured by another secret or certificate",
+            _ when refusal.WasSentByPeer => $"refused the connection: {reason}",
             _ when lacksTls && Connections is null => $"does not speak the members' protocol: {reason}. For an HTTP port, use http://{addressText}",
             _ => null,
         };

@@ -23,7 +23,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         _options = options;
         _runtime = runtime;
         Members = new ClusterMembers(
-            () => Status.Raft, new MembershipRouter(runtime, runtime.Host.Transport, runtime.Host.Clock, options).ChangeAsync);
+            () => Status.Raft, new MembershipChangeRouter(runtime, runtime.Host.Transport, runtime.Host.Clock, options).ChangeAsync);
     }
 
     /// <summary>This member's ID.</summary>
@@ -63,8 +63,8 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// </summary>
     public Task Recovered => _runtime.WhenRecovered;
 
-    /// <inheritdoc cref="GroupRuntime.AreWritesDone"/>
-    internal bool AreWritesDone => _runtime.AreWritesDone;
+    /// <inheritdoc cref="GroupRuntime.AreLogWritesDone"/>
+    internal bool AreLogWritesDone => _runtime.AreLogWritesDone;
 
     /// <inheritdoc cref="GroupRuntime.IsConfiguredInitialMember"/>
     internal bool IsConfiguredInitialMember => _runtime.IsConfiguredInitialMember;
@@ -94,7 +94,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(openMachine);
         // Opening reads the whole log, which may take seconds, so it does not run on the caller's thread.
         cancellationToken.ThrowIfCancellationRequested();
-        GroupRuntime runtime = await DedicatedThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
+        GroupRuntime runtime = await DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
         runtime.Host.Start();
         runtime.Start();
         return new RaftNode(runtime.Host.Options, runtime);
@@ -111,7 +111,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<CommandResult>(cancellationToken);
-        return NodeActivities.IsEnabled ? TraceProposal(payload, false, cancellationToken) : Propose(payload, false, cancellationToken);
+        return NodeRequestTracer.IsEnabled ? TraceProposal(payload, false, cancellationToken) : Propose(payload, false, cancellationToken);
     }
 
     /// <summary>
@@ -125,7 +125,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         cancellationToken.ThrowIfCancellationRequested();
         ValueTask<CommandResult> commitTask =
-            NodeActivities.IsEnabled ? TraceProposal(payload, true, cancellationToken) : Propose(payload, true, cancellationToken);
+            NodeRequestTracer.IsEnabled ? TraceProposal(payload, true, cancellationToken) : Propose(payload, true, cancellationToken);
         await commitTask.InPlace();
     }
 
@@ -139,7 +139,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
-        return NodeActivities.IsEnabled ? TraceReadBarrier(cancellationToken) : ReadBarrier(cancellationToken);
+        return NodeRequestTracer.IsEnabled ? TraceReadBarrier(cancellationToken) : ReadBarrier(cancellationToken);
     }
 
     /// <summary>
@@ -162,7 +162,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (cancellationToken.IsCancellationRequested)
             return Task.FromCanceled<NodeId>(cancellationToken);
-        LeadershipTransferTask transfer = new(target);
+        AwaitableLeadershipTransfer transfer = new(target);
         _runtime.Post(transfer, isOnlyRequest: true);
         return transfer.Task.WaitAsync(cancellationToken);
     }
@@ -219,7 +219,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public Task StopAsync(Func<ValueTask> closeMachine)
     {
         ArgumentNullException.ThrowIfNull(closeMachine);
-        return _runtime.CloseWithMachineAsync(closeMachine);
+        return _runtime.CloseWithStateMachineAsync(closeMachine);
     }
 
     /// <summary>
@@ -256,18 +256,18 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         return new DiskStatus { Flushes = flushCount, MedianFlushTime = medianFlushLatency, IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace };
     }
 
-    bool IRaftNode.IsShortOfSpace => _runtime.IsShortOfSpace || _runtime.Host.DiskWorker.IsDiskFull;
+    bool IRaftNode.IsShortOfSpace => _runtime.IsLowOnDiskSpace || _runtime.Host.LogWriteWorker.IsDiskFull;
 
-    /// <inheritdoc cref="Driver.DrainCompletedInput"/>
+    /// <inheritdoc cref="Driver.ApplicationDrainedInput"/>
     internal Task WaitUntilMayCloseAsync() => _runtime.WaitUntilMayCloseAsync();
 
     /// <inheritdoc cref="Driver.ShutdownTimeoutInput"/>
-    internal void EndGracePeriod() => _runtime.EndGracePeriod();
+    internal void EndShutdownGracePeriod() => _runtime.EndShutdownGracePeriod();
 
     /// <summary>Describes what is known about why there is no leader.</summary>
     internal string ExplainNoLeader() => _runtime.Publisher.ExplainNoLeader(_runtime.Host.DescribeUnreachablePeers());
 
-    void IRaftNode.ContinueRead(Action continuation) => _runtime.Host.ReadThreads.Add(continuation);
+    void IRaftNode.ContinueRead(Action continuation) => _runtime.Host.StateMachineReadThreads.Enqueue(continuation);
 
     Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
         _runtime.Publisher.WaitUntilAsync(condition, cancellationToken);
@@ -280,8 +280,8 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         {
             host = StorageExceptionTranslator.Run(() => HostRuntime.Open(options));
             return StorageExceptionTranslator.Run(() => new GroupRuntime(
-                default, host.Options.AllMembers(), host.Options, host, host.MachineFactory(default, openMachine),
-                ownsHost: true)).RequireSupportedFormat();
+                default, host.Options.ConfiguredMembersOrSelf(), host.Options, host, host.CreateStateMachineFactory(default, openMachine),
+                ownsHost: true)).RequireSupportedLogFormat();
         }
         catch
         {
@@ -296,10 +296,10 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     // These are separate methods, because their callers would otherwise allocate the closures even when nothing listens for traces.
     private ValueTask<CommandResult> TraceProposal(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken) =>
-        NodeActivities.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, completesOnCommit, cancellationToken));
+        NodeRequestTracer.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, completesOnCommit, cancellationToken));
 
     private ValueTask TraceReadBarrier(CancellationToken cancellationToken) =>
-        NodeActivities.TraceAsync("raftkv.read_barrier", NodeId, Group, () => ReadBarrier(cancellationToken));
+        NodeRequestTracer.TraceAsync("raftkv.read_barrier", NodeId, Group, () => ReadBarrier(cancellationToken));
 
     private ValueTask<CommandResult> Propose(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken)
     {
@@ -308,36 +308,36 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
             return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.TooLarge,
                 $"The command has {payload.Length} bytes, but at most {_options.PayloadBytesMax} are allowed."));
         }
-        if (_runtime.Host.DiskWorker.IsDiskFull && (Leader is null || Leader == NodeId))
+        if (_runtime.Host.LogWriteWorker.IsDiskFull && (Leader is null || Leader == NodeId))
         {
             return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk has no space for the log, and no other member is the leader and can take the write. Free disk space."));
         }
-        if (_runtime.LacksSpaceFor(payload))
+        if (_runtime.LacksDiskSpaceFor(payload))
         {
             return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));
         }
-        if (_runtime.Host.MemoryBudget.EntryLimiter.IsFull && (Leader is null || Leader == NodeId))
+        if (_runtime.Host.MemoryBudget.EntryLimiter.IsWriteBacklogFull && (Leader is null || Leader == NodeId))
             return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.Busy, "The disk cannot keep up with the writes."));
         if (!_runtime.ProposalLimiter.TryEnter(payload.Length))
             return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.Busy, "Too many writes are pending."));
-        ProposalTask proposal =
-            ProposalTask.Begin(payload.Span, _runtime.ProposalLimiter, _runtime.Host.Metrics, _runtime.EnvelopePool, completesOnCommit);
+        AwaitableProposal proposal =
+            AwaitableProposal.Begin(payload.Span, _runtime.ProposalLimiter, _runtime.Host.Metrics, _runtime.EnvelopePool, completesOnCommit);
         proposal.RegisterCancellation(cancellationToken);
         ValueTask<CommandResult> completion = proposal.Task;
-        _runtime.Post(proposal, _runtime.ProposalLimiter.Count == 1);
+        _runtime.Post(proposal, _runtime.ProposalLimiter.InFlightCount == 1);
         return completion;
     }
 
     private ValueTask ReadBarrier(CancellationToken cancellationToken)
     {
-        if (_runtime.Host.ReadThreads.QueueLength >= _options.PendingReadsMax || !_runtime.ReadLimiter.TryEnter(0))
+        if (_runtime.Host.StateMachineReadThreads.QueueLength >= _options.PendingReadsMax || !_runtime.ReadLimiter.TryEnter(0))
             return ValueTask.FromException(CreateRefusal(RaftKvError.Busy, "Too many reads are pending."));
-        ReadTask readRequest = ReadTask.Begin(_runtime.ReadLimiter, _runtime.Host.Metrics);
+        AwaitableReadRequest readRequest = AwaitableReadRequest.Begin(_runtime.ReadLimiter, _runtime.Host.Metrics);
         readRequest.RegisterCancellation(cancellationToken);
         ValueTask completion = readRequest.Task;
-        _runtime.Post(readRequest, _runtime.ReadLimiter.Count == 1);
+        _runtime.Post(readRequest, _runtime.ReadLimiter.InFlightCount == 1);
         return completion;
     }
 

@@ -26,9 +26,9 @@ public sealed class RaftNodeOptions
     internal const int LogSegmentBytesMin = 64 * 1024;
 
     private readonly OptionSectionParser _sectionParser = new();
-    private readonly LogFormatRange? _formats;
+    private readonly LogFormatRange? _supportedLogFormats;
     private NodeId _nodeId = new(1);
-    private bool _ignoresPeers;
+    private bool _ignoresPeersSetting;
     private readonly IReadOnlyDictionary<NodeId, EndPoint> _members = new Dictionary<NodeId, EndPoint>();
 
     /// <summary>This member's ID within the cluster.</summary>
@@ -405,22 +405,22 @@ public sealed class RaftNodeOptions
     /// <see cref="TimeProvider"/>. The system provider is replaced by one that counts the time that the machine sleeps, and whose timers do not need
     /// the thread pool.
     /// </returns>
-    public TimeProvider GetClock() => ThreadTimeProvider.ReplaceIfSystem(TimeProvider);
+    public TimeProvider GetClock() => TimerThreadTimeProvider.ReplaceIfSystem(TimeProvider);
 
     /// <summary>Whether a node with an empty directory starts without a configuration and waits to be added.</summary>
     internal bool WaitsToJoin => JoinsExisting || JoinThrough is not null || UsesDiscovery;
 
     /// <summary>Whether membership is automatic.</summary>
-    internal bool UsesDiscovery => !_ignoresPeers && (Peers is not null || PeerSource is not null);
+    internal bool UsesDiscovery => !_ignoresPeersSetting && (Peers is not null || PeerSource is not null);
 
     /// <summary>The parsed <see cref="Peers"/>, or null if it is not set or is invalid.</summary>
-    internal StaticPeerSource? PeerList => Peers is null ? null : StaticPeerSource.Parse(Peers);
+    internal StaticPeerSource? ParsedPeers => Peers is null ? null : StaticPeerSource.Parse(Peers);
 
     /// <summary>Returns a copy that ignores <see cref="Peers"/>, for a standalone store.</summary>
     internal RaftNodeOptions WithoutPeers()
     {
         RaftNodeOptions copy = (RaftNodeOptions)MemberwiseClone();
-        copy._ignoresPeers = true;
+        copy._ignoresPeersSetting = true;
         return copy;
     }
 
@@ -433,11 +433,12 @@ public sealed class RaftNodeOptions
     }
 
     /// <summary>The connection idle timeout. It is at least two election timeouts, because users raise those where pauses are long.</summary>
-    internal TimeSpan IdleTimeout =>
+    internal TimeSpan ConnectionIdleTimeout =>
         TimeSpan.FromTicks(Math.Max(TcpTransportOptions.SilenceTimeoutDefault.Ticks, 2 * ElectionTicks * TickInterval.Ticks));
 
     /// <summary>The log formats that this build supports.</summary>
-    internal LogFormatRange Formats { get => _formats ?? LibraryFormatVersions.RangeFor(FormatMin, FormatMax); init => _formats = value; }
+    internal LogFormatRange SupportedLogFormats { get =>
+        _supportedLogFormats ?? LibraryFormatVersions.CombineWithMachineFormats(FormatMin, FormatMax); init => _supportedLogFormats = value; }
 
     /// <summary>How many members vote if membership is automatic, and otherwise 0.</summary>
     internal int AutomaticVoterCount { get => UsesDiscovery ? Voters : field; init; }
@@ -452,7 +453,7 @@ public sealed class RaftNodeOptions
     internal int? PodOrdinal { get; init; }
 
     /// <summary>Returns the configured member IDs, or only this member's if none are configured.</summary>
-    internal NodeId[] AllMembers() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];
+    internal NodeId[] ConfiguredMembersOrSelf() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];
 
     /// <summary><see cref="NodeId"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(NodeId))]

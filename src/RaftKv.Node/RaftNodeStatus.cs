@@ -61,10 +61,10 @@ public sealed class RaftNodeStatus
     public ClusterHealth? Health { get; init; }
 
     /// <summary>The term in which this member leads, or null. A leader that has stopped or is being rebuilt must not act as the leader.</summary>
-    internal Term? LeadingTerm => StopReason is null && !IsRebuilding && Raft.Role == Role.Leader ? Raft.Term : null;
+    internal Term? TermIfLeader => StopReason is null && !IsRebuilding && Raft.Role == Role.Leader ? Raft.Term : null;
 
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
-    internal string? StallReason { get; init; }
+    internal string? ElectionStallReason { get; init; }
 
     /// <summary>Why the node stopped, or null while it runs.</summary>
     public required RaftKvException? StopReason { get; init; }

@@ -18,21 +18,23 @@ namespace Orleans.Hosting;
 internal static class ProviderOptionsReader
 {
     // Aspire and the providers of Orleans use this name for the service key of a client.
-    private const string ServiceKey = "ServiceKey";
+    private const string ServiceKeySettingName = "ServiceKey";
 
     public static Action<RaftKvProviderOptions> ReadOptions(IConfigurationSection section, params string[] otherSettings)
     {
         const string StoreKey = nameof(RaftKvProviderOptions.StoreKey), KeyPrefix = nameof(RaftKvProviderOptions.KeyPrefix);
-        string[] knownSettings = ["ProviderType", ServiceKey, StoreKey, KeyPrefix, .. otherSettings];
+        string[] knownSettings = ["ProviderType", ServiceKeySettingName, StoreKey, KeyPrefix, .. otherSettings];
         if (section.GetChildren().FirstOrDefault(setting => !knownSettings.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is { } unknown)
         {
             throw new OrleansConfigurationException(
                 $"{unknown.Path} is not a setting of the RaftKv provider. Its settings are {string.Join(", ", knownSettings)}. "
                 + "Configure the store itself with AddRaftKv or AddRaftKvClient.");
         }
-        string[] keys = [.. new[] { section[StoreKey], section[ServiceKey] }.OfType<string>().Where(static key => key.Length > 0).Distinct()];
+        string[] keys =
+            [.. new[] { section[StoreKey], section[ServiceKeySettingName] }.OfType<string>().Where(static key => key.Length > 0).Distinct()];
         if (keys.Length > 1)
-            throw new OrleansConfigurationException($"{section.Path} has different values for {StoreKey} and {ServiceKey}. Set only one of them.");
+            throw new OrleansConfigurationException(
+                $"{section.Path} has different values for {StoreKey} and {ServiceKeySettingName}. Set only one of them.");
         return options =>
             (options.StoreKey, options.KeyPrefix) = (keys.FirstOrDefault() ?? options.StoreKey, section[KeyPrefix] ?? options.KeyPrefix);
     }
@@ -55,12 +57,12 @@ internal sealed class RemindersProviderBuilder : IProviderBuilder<ISiloBuilder>
 
 internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
-    private const string SerializerKey = "SerializerKey";
+    private const string SerializerKeySettingName = "SerializerKey";
 
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
-        builder.AddRaftKvGrainStorage(name!, ProviderOptionsReader.ReadOptions(configurationSection, SerializerKey));
-        if (configurationSection[SerializerKey] is { Length: > 0 } key)
+        builder.AddRaftKvGrainStorage(name!, ProviderOptionsReader.ReadOptions(configurationSection, SerializerKeySettingName));
+        if (configurationSection[SerializerKeySettingName] is { Length: > 0 } key)
         {
             builder.Services.AddOptions<RaftKvGrainStorageOptions>(name).Configure<IServiceProvider>(
                 (options, services) => options.GrainStorageSerializer = services.GetRequiredKeyedService<IGrainStorageSerializer>(key));

@@ -94,7 +94,7 @@ public static class RaftKvOrleansExtensions
             .ValidateOnStart();
         if (configure is not null)
             options.Configure(configure);
-        HistoryLimitService.Add(services, provider => OptionsOf<TOptions>(provider, name).StoreKey);
+        DefaultHistoryLimitService.Add(services, provider => OptionsOf<TOptions>(provider, name).StoreKey);
         return provider => new OrleansStoreAdapter(provider, OptionsOf<TOptions>(provider, name));
     }
 

@@ -69,7 +69,7 @@ internal sealed class ProtocolRunner
         {
             MarkFaulted(violation);
         }
-        MarkDirty();
+        MarkInputArrived();
     }
 
     public HeartbeatResponse? RespondDuringSnapshotInstall(Heartbeat heartbeat) =>
@@ -79,7 +79,7 @@ internal sealed class ProtocolRunner
     {
         if (_faultReason is not null)
             return ReceiveStatus.Faulted;
-        MarkDirty();
+        MarkInputArrived();
         try
         {
             return _dispatcher.Receive(message);
@@ -115,8 +115,8 @@ internal sealed class ProtocolRunner
         try
         {
             // There is new work only if the apply limit was delaying entries.
-            if (_protocol.ApplyWindow.ReportApplied(index))
-                MarkDirty();
+            if (_protocol.ApplyFlow.ReportApplied(index))
+                MarkInputArrived();
         }
         catch (InvariantViolationException violation)
         {
@@ -137,19 +137,19 @@ internal sealed class ProtocolRunner
     public void SetLimits(in EntryLimits limits)
     {
         if (_faultReason is null && limits != _protocol.Limits && _protocol.SetLimits(limits))
-            MarkDirty();
+            MarkInputArrived();
     }
 
     /// <summary>Wakes the group if it is quiesced, and passes a request to the current role.</summary>
     /// <param name="input">The request's argument, passed separately to avoid allocating a closure.</param>
     /// <param name="request">The request.</param>
     /// <param name="faultedResult">The result to return if the member is faulted.</param>
-    public TResult RunRequest<TInput, TResult>(TInput input, Func<RoleState, TInput, TResult> request, TResult faultedResult)
+    public TResult RunRequestOnCurrentRole<TInput, TResult>(TInput input, Func<RaftRoleBase, TInput, TResult> request, TResult faultedResult)
         where TInput : allows ref struct
     {
         if (_faultReason is not null)
             return faultedResult;
-        MarkDirty();
+        MarkInputArrived();
         try
         {
             _protocol.Quiescence.RecordActivity();
@@ -162,15 +162,15 @@ internal sealed class ProtocolRunner
         }
     }
 
-    public TResult RunRequest<TResult>(Func<RoleState, TResult> request, TResult faultedResult) =>
-        RunRequest(request, static (role, callback) => callback(role), faultedResult);
+    public TResult RunRequestOnCurrentRole<TResult>(Func<RaftRoleBase, TResult> request, TResult faultedResult) =>
+        RunRequestOnCurrentRole(request, static (role, callback) => callback(role), faultedResult);
 
     /// <summary>Reports an external event to the protocol.</summary>
     public void ReportEvent<TInput>(TInput input, Action<Protocol, TInput> report)
     {
         if (_faultReason is not null)
             return;
-        MarkDirty();
+        MarkInputArrived();
         try
         {
             report(_protocol, input);
@@ -184,7 +184,7 @@ internal sealed class ProtocolRunner
     public void ReportEvent(Action<Protocol> report) => ReportEvent(report, static (protocol, callback) => callback(protocol));
 
     // Notes that an input arrived. Output is computed on demand, so that inputs that arrive together share one Ready.
-    private void MarkDirty()
+    private void MarkInputArrived()
     {
         _mustPump = true;
         _isIdle = false;

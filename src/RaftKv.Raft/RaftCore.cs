@@ -62,10 +62,10 @@ public sealed class RaftCore
     public long UnwrittenBytes => _protocol.Log.UnwrittenBytes;
 
     /// <summary>The bytes of durable entries in memory, plus the bytes handed out for applying. An entry may count twice. Cheap to read.</summary>
-    public long HeldBytes => _protocol.Log.BytesInMemory - _protocol.Log.UnwrittenBytes + _protocol.ApplyWindow.OutstandingBytes;
+    public long HeldBytes => _protocol.Log.BytesInMemory - _protocol.Log.UnwrittenBytes + _protocol.ApplyFlow.OutstandingBytes;
 
     /// <summary>Whether the apply limit is delaying entries that are ready to apply. Cheap to read.</summary>
-    public bool IsHeldBack => _protocol.ApplyWindow.IsThrottled(_protocol.Log, _protocol.CommitIndex);
+    public bool IsHeldBack => _protocol.ApplyFlow.IsThrottled(_protocol.Log, _protocol.CommitIndex);
 
     /// <summary>For tests that compare whole logs.</summary>
     internal Protocol Protocol => _protocol;
@@ -102,7 +102,7 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(proposals.Length, nameof(proposals));
-        return _runner.RunRequest(
+        return _runner.RunRequestOnCurrentRole(
             proposals, static (role, items) => role.Propose(items), new ProposeResult(ProposeStatus.Faulted, default, NodeId.None));
     }
 
@@ -125,11 +125,11 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(changes.Length, nameof(changes));
-        return _runner.RunRequest(changes, (role, items) => role.ChangeMembership(items, mode), FaultedChangeResult);
+        return _runner.RunRequestOnCurrentRole(changes, (role, items) => role.ChangeMembership(items, mode), FaultedChangeResult);
     }
 
     /// <summary>Leaves a committed joint configuration. Only the leader can do this.</summary>
-    public ChangeResult LeaveJoint() => _runner.RunRequest(static role => role.LeaveJoint(), FaultedChangeResult);
+    public ChangeResult LeaveJoint() => _runner.RunRequestOnCurrentRole(static role => role.LeaveJoint(), FaultedChangeResult);
 
     /// <summary>
     /// Sets the formats that each peer has reported directly to this member on a connection that is still open. Omit peers that have not reported. A
@@ -150,13 +150,13 @@ public sealed class RaftCore
     /// Raises the format to the newest that every member supports, regardless of <see cref="RaftOptions.RaisesFormat"/>. Only the leader can do this.
     /// The format takes effect when its entry is appended, and is permanent once that entry is committed.
     /// </summary>
-    public ChangeResult RaiseFormat() => _runner.RunRequest(static role => role.RaiseFormat(), FaultedChangeResult);
+    public ChangeResult RaiseFormat() => _runner.RunRequestOnCurrentRole(static role => role.RaiseLogFormat(), FaultedChangeResult);
 
     /// <summary>
     /// Starts an election without waiting for the randomized election timeout. Use it in a new group, or when the leader is known to be gone. It has
     /// no effect while this member is in contact with a leader.
     /// </summary>
-    public CampaignStatus Campaign() => _runner.RunRequest(static role => role.CampaignNow(), CampaignStatus.Faulted);
+    public CampaignStatus Campaign() => _runner.RunRequestOnCurrentRole(static role => role.CampaignNow(), CampaignStatus.Faulted);
 
     /// <summary>
     /// Prevents this member from campaigning with, or voting for, a log that ends before an index. Use it when a member with an empty disk has
@@ -177,20 +177,21 @@ public sealed class RaftCore
     public bool Bootstrap(Configuration founding)
     {
         ArgumentNullException.ThrowIfNull(founding);
-        return _runner.RunRequest(founding, static (role, members) => role.Bootstrap(members), false);
+        return _runner.RunRequestOnCurrentRole(founding, static (role, members) => role.Bootstrap(members), false);
     }
 
     /// <summary>Transfers leadership (thesis 3.10). A follower forwards the request to the leader.</summary>
     /// <param name="target">A voter that keeps data.</param>
     public TransferStatus TransferLeadership(NodeId target) =>
-        _runner.RunRequest(target, static (role, next) => role.TransferLeadership(next), TransferStatus.Faulted);
+        _runner.RunRequestOnCurrentRole(target, static (role, next) => role.TransferLeadership(next), TransferStatus.Faulted);
 
     /// <summary>Cancels the leadership transfer in progress, and emits <see cref="TransferAborted"/>. Only the leader can do this.</summary>
-    public TransferCancelStatus CancelTransfer() => _runner.RunRequest(static role => role.CancelTransfer(), TransferCancelStatus.Faulted);
+    public TransferCancelStatus CancelTransfer() =>
+        _runner.RunRequestOnCurrentRole(static role => role.CancelLeadershipTransfer(), TransferCancelStatus.Faulted);
 
     /// <summary>Requests a read index that is not older than this call (thesis 6.4). The result arrives in <see cref="Ready.Reads"/>.</summary>
     /// <param name="requestId">A non-negative ID that increases with each request until the member restarts.</param>
-    public ReadStatus Read(long requestId) => _runner.RunRequest(requestId, static (role, id) => role.Read(id), ReadStatus.Faulted);
+    public ReadStatus Read(long requestId) => _runner.RunRequestOnCurrentRole(requestId, static (role, id) => role.Read(id), ReadStatus.Faulted);
 
     /// <summary>Reports that every Ready up to this number is durable.</summary>
     /// <param name="readyNumber">The number of a Ready that was taken. A number below an earlier report is ignored.</param>

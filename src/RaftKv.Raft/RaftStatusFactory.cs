@@ -17,7 +17,7 @@ internal static class RaftStatusFactory
             VotedFor = protocol.VotedFor,
             Leader = protocol.Leader,
             Commit = protocol.CommitIndex,
-            Applied = protocol.ApplyWindow.AppliedIndex,
+            Applied = protocol.ApplyFlow.AppliedIndex,
             Last = protocol.Log.Last,
             Durable = protocol.Log.DurableIndex,
             Base = protocol.Log.Base,
@@ -35,7 +35,7 @@ internal static class RaftStatusFactory
 
     public static string Summarize(Protocol protocol) =>
         $"node {protocol.Self}, {protocol.Role.Kind}, term {protocol.Term}, vote {protocol.VotedFor}, commit {protocol.CommitIndex}, "
-        + $"applied {protocol.ApplyWindow.AppliedIndex} of {protocol.ApplyWindow.HandedOutIndex}, log {protocol.Log.Base} to {protocol.Log.Last}, "
+        + $"applied {protocol.ApplyFlow.AppliedIndex} of {protocol.ApplyFlow.LastIndexSentToApply}, log {protocol.Log.Base} to {protocol.Log.Last}, "
         + $"durable {protocol.Log.DurableIndex}, {protocol.Configuration}";
 
     private static PeerStatus[] PeersOf(LeaderRole leader, Protocol protocol)
@@ -48,7 +48,7 @@ internal static class RaftStatusFactory
                 peer.Id, peer.State, peer.MatchIndex, peer.NextIndex, peer.Inflight.Count, peer.Inflight.Bytes, peer.IsActive,
                 protocol.PeerFormats.FormatsOf(peer.Id))
             {
-                HasAnswered = peer.HasResponded,
+                HasAnswered = peer.HasRespondedSinceElectionOrWake,
                 SilentTicks = protocol.CurrentTick - peer.LastContactTick,
             };
         }

@@ -4,7 +4,7 @@ namespace RaftKv.Storage;
 internal static class ScratchBuffer
 {
     /// <summary>Returns the array, after replacing it if it is too small. The old content is not copied.</summary>
-    public static byte[] Reserve(ref byte[] scratch, int bytes)
+    public static byte[] EnsureCapacity(ref byte[] scratch, int bytes)
     {
         if (scratch.Length < bytes)
             scratch = GC.AllocateUninitializedArray<byte>(Math.Max(bytes, 2 * scratch.Length));

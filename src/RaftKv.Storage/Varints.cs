@@ -20,5 +20,5 @@ internal static class Varints
     }
 
     /// <summary>Returns the number of bytes that <see cref="Write"/> needs.</summary>
-    public static int Length(ulong number) => ((int)ulong.Log2(number) / 7) + 1;
+    public static int EncodedLength(ulong number) => ((int)ulong.Log2(number) / 7) + 1;
 }

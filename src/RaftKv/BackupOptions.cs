@@ -72,11 +72,12 @@ public sealed record BackupOptions
     {
         const string SettingName = "Backup:Folder";
         if ((_parseError
-            ?? BucketUrl.Validate(SettingName, Folder) ?? LocalPathValidator.FindError(SettingName, BucketUrl.PathOrNull(Folder))) is { } error)
+            ?? BucketUrlResolver.GetValidationError(SettingName, Folder)
+            ?? LocalPathValidator.FindError(SettingName, BucketUrlResolver.PathOrNull(Folder))) is { } error)
             yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";
-        foreach (string rangeError in SettingTable<BackupOptions>.FindErrors(this, "Backup:"))
+        foreach (string rangeError in OptionsPropertyTable<BackupOptions>.FindErrors(this, "Backup:"))
             yield return rangeError;
     }
 

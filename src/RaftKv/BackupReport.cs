@@ -22,7 +22,8 @@ public sealed class BackupReport
     {
         ArgumentNullException.ThrowIfNull(options);
         IBackupTarget target = BackupReader.ResolveTarget(options.Folder, options.Target);
-        return Examine(new BackupReader(target, TimeProvider.System, null, cancellationToken) { Keys = options.ReadEncryptionKeys() }, progress);
+        return Examine(
+            new BackupReader(target, TimeProvider.System, null, cancellationToken) { DecryptionKeys = options.ReadEncryptionKeys() }, progress);
     }
 
     internal static BackupReport Examine(BackupReader reader, Action<long, long>? progress)
@@ -51,7 +52,7 @@ public sealed class BackupReport
                 }
                 progress?.Invoke(++verifiedFileCount, totalFileCount);
             }
-            defects.AddRange(history.Orphans().Select(static file => $"{file}: the file before it is missing."));
+            defects.AddRange(history.ChangeFilesMissingParent().Select(static file => $"{file}: the file before it is missing."));
             ranges.AddRange(BackupCatalog.RestorableRanges(new BackupHistory(history.Id, intactFiles)).Select(static range => new BackupRange
             {
                 History = BackupFileName.Describe(range.Last.HistoryId),

@@ -39,7 +39,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly StoreRequestValidator _validator;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly CachePrefixTracker _cachePrefixes = new(TimeProvider.System);
+    private readonly DeclaredCachePrefixTracker _cachePrefixes = new(TimeProvider.System);
     private readonly LeaderChangedDispatcher _leaderChangedDispatcher;
     private readonly Func<StoreSnapshotCopy> _beginSnapshotCopy;
 
@@ -48,7 +48,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (_components, _node, _machine, _validator, _reader, _proposer) =
             (components, components.Node, components.Machine, components.Validator, components.Reader, components.Proposer);
         _leaderChangedDispatcher = new LeaderChangedDispatcher(this);
-        _beginSnapshotCopy = () => StoreSnapshotCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
+        _beginSnapshotCopy = () =>
+            StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
             _node.ServeOperators(new OperatorRequestHandler(this, _beginSnapshotCopy, options).Serve);
     }
@@ -103,7 +104,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal BackupScheduler? Backups => _components.Backups;
 
-    internal ObjectHostServices ObjectHostServices => _components.ObjectScheduler.Host;
+    internal ObjectHostServices ObjectHostServices => _components.ObjectScheduler.HostServices;
 
     /// <summary>The member's clock.</summary>
     internal TimeProvider TimeProvider => _node.Time;
@@ -165,7 +166,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         KeyValueStateMachine machine = new(KeyValueStateMachine.CreateMvccOptions(options));
         LazyRaftNode node = new(options, machine, opensOnDemand);
-        return new KeyValueStore(new StoreComponents(node, machine, options) { CheckpointsOnClose = true }, options);
+        return new KeyValueStore(new StoreComponents(node, machine, options) { WritesCheckpointOnClose = true }, options);
     }
 
     /// <summary>Opens a store that <see cref="Prepare(KeyValueStoreOptions)"/> created. Does nothing if the store is already open.</summary>
@@ -265,13 +266,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         RangeOptions readOptions = options ?? RangeOptions.Default;
         _validator.CheckRange(range);
         StoreRequestValidator.CheckOptions(readOptions);
-        if (readOptions.IsSorted)
+        if (readOptions.HasNonDefaultOrder)
         {
             throw new InvalidRequestException(RequestError.Contradiction,
                 "OpenRangeAsync reads only in ascending key order. Use RangeAsync for other orders.");
         }
         await PrepareReadAsync(readOptions, cancellationToken).InPlace();
-        return _reader.WithStore(store => new RangeReader(_reader, store, range, readOptions));
+        return _reader.WithPinnedStore(store => new RangeReader(_reader, store, range, readOptions));
     }
 
     /// <summary>Reads a range page by page. All pages are read at the same revision as the first.</summary>
@@ -299,7 +300,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
                 if (--remainingCount == 0)
                     yield break;
             }
-            unreadRange = page.More ? unreadRange.After(page.Items[^1].Key) : null;
+            unreadRange = page.More ? unreadRange.RemainderAfter(page.Items[^1].Key) : null;
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
@@ -360,7 +361,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="RaftKvException">This attempt failed, or a later write has reused the slot.</exception>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
-        _reader.ThrowIfValueDropped(operation, _proposer.RunOnceAsync(operation, id, cancellationToken));
+        _reader.ThrowIfValueDropped(operation, _proposer.RunDeduplicatedAsync(operation, id, cancellationToken));
 
     /// <summary>
     /// Revokes a lease like <see cref="ILeases.RevokeAsync"/>, and returns the revision. This is for servers that expose the store.
@@ -407,8 +408,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return result.Status == StoreCommandStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
     }
 
-    /// <inheritdoc cref="StoreProposer.CommitAsync"/>
-    internal ValueTask CommitAsync(Transaction transaction) => _proposer.CommitAsync(new OperationCommand(Operation.Nested(transaction)));
+    /// <inheritdoc cref="StoreProposer.ProposeIgnoringResultAsync"/>
+    internal ValueTask CommitAsync(Transaction transaction) =>
+        _proposer.ProposeIgnoringResultAsync(new OperationCommand(Operation.Nested(transaction)));
 
     /// <summary>Yields every change to a range, in order and exactly once, until the caller stops enumerating.</summary>
     /// <remarks>
@@ -473,8 +475,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default) =>
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
-    /// <inheritdoc cref="StoreReader.WaitForSweepAsync"/>
-    internal Task WaitForExpiredKeySweepAsync(CancellationToken cancellationToken) => _reader.WaitForSweepAsync(cancellationToken);
+    /// <inheritdoc cref="StoreReader.WaitForCompactionSweepAsync"/>
+    internal Task WaitForExpiredKeySweepAsync(CancellationToken cancellationToken) => _reader.WaitForCompactionSweepAsync(cancellationToken);
 
     /// <summary>
     /// Removes everything that was deleted or overwritten before the call from the files of every member, while the cluster keeps serving. This
@@ -625,8 +627,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </remarks>
     public ValueTask DisposeAsync() => new(_components.CloseAsync());
 
-    /// <inheritdoc cref="RaftNode.EndGracePeriod"/>
-    internal void EndGracePeriod() => _node.ConcreteNode?.EndGracePeriod();
+    /// <inheritdoc cref="RaftNode.EndShutdownGracePeriod"/>
+    internal void EndGracePeriod() => _node.ConcreteNode?.EndShutdownGracePeriod();
 
     /// <inheritdoc cref="StoreComponents.SnapshotObjectsAsync"/>
     internal Task SnapshotObjectsAsync() => _components.SnapshotObjectsAsync();
@@ -663,7 +665,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
         try
         {
-            await DropOldValuesAsync(prefix, CachePrefixTracker.EntryMarker, token).InPlace();
+            await DropOldValuesAsync(prefix, DeclaredCachePrefixTracker.CacheEntryFirstByte, token).InPlace();
             _cachePrefixes.MarkDeclared(prefix);
         }
         catch (RaftKvException notActive) when (notActive.Error == RaftKvError.FormatNotActive)

@@ -23,7 +23,7 @@ public sealed class KeyValueStoreOptions
 {
     private const long CacheBytesDefault = 64L * 1024 * 1024;
     private const long WatchCacheBytesDefault = 8L * 1024 * 1024;
-    private const long BudgetBytesMin = 64L * 1024 * 1024;
+    private const long MemoryBudgetBytesMin = 64L * 1024 * 1024;
 
     private static readonly RaftNodeOptions NodeDefaults = new();
 
@@ -128,7 +128,7 @@ public sealed class KeyValueStoreOptions
     /// available to the runtime. Set a budget if your application needs more than the other half, or has several stores.
     /// </value>
     [Setting(
-        Min = BudgetBytesMin, AllowsZero = true, CommandLineFlag = "memory-budget-bytes",
+        Min = MemoryBudgetBytesMin, AllowsZero = true, CommandLineFlag = "memory-budget-bytes",
         HelpText = "the memory budget; 0 for three eighths of the container's limit")]
     public long MemoryBudgetBytes { get; init; }
 
@@ -404,9 +404,10 @@ public sealed class KeyValueStoreOptions
     internal BackupKeyRing ReadBackupKeys() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
 
     /// <summary>Divides the memory budget among the components.</summary>
-    internal StoreMemory DivideMemory()
+    internal StoreMemory DivideMemoryBudget()
     {
-        long budgetBytes = Math.Max(BudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
+        long budgetBytes = Math.Max(
+            MemoryBudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
         long nodeBytesMin = MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Members.Count - 1);
         long nodeBytes = ShrinkIfDefault(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budgetBytes / 8 * 3, nodeBytesMin));
         long cacheBytes = ShrinkIfDefault(CacheBytes, CacheBytesDefault, budgetBytes / 4);
@@ -439,11 +440,11 @@ public sealed class KeyValueStoreOptions
         : TimeProvider;
 
     /// <summary>Creates the node's options from these options.</summary>
-    internal RaftNodeOptions ToNodeOptions(int formatMax = MachineFormat.Newest) => SettingTable<KeyValueStoreOptions>.CopyTo(
+    internal RaftNodeOptions ToNodeOptions(int formatMax = MachineFormat.Newest) => OptionsPropertyTable<KeyValueStoreOptions>.CopyMatchingOptionsTo(
         this, new RaftNodeOptions
     {
         PayloadBytesMax = RequestBytesMax,
-        MemoryBytesMax = DivideMemory().NodeBytes,
+        MemoryBytesMax = DivideMemoryBudget().NodeBytes,
         FormatMin = MachineFormat.First,
         FormatMax = formatMax,
         TimeProvider = NodeTimeProvider,
@@ -455,7 +456,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
     internal IEnumerable<string> Validate() => _sectionParser.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
-        .Concat(SettingTable<KeyValueStoreOptions>.FindErrors(this))
+        .Concat(OptionsPropertyTable<KeyValueStoreOptions>.FindErrors(this))
         .Append(BackupKeyRing.Validate(nameof(BackupEncryptionKey), BackupEncryptionKey))
         .Append(BackupKeyRing.Validate(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

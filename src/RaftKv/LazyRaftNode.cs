@@ -61,7 +61,7 @@ internal sealed class LazyRaftNode : IRaftNode
 
     public TimeProvider Time { get; }
 
-    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, FindOutage);
+    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, FindOutageError);
 
     public RaftNodeStatus Status => _node?.Status ?? _status;
 
@@ -231,7 +231,7 @@ internal sealed class LazyRaftNode : IRaftNode
                     return _machine;
                 },
                 cancellationToken).InPlace();
-            await StoreStartup.CompleteAsync(node, _machine, _options, cancellationToken).InPlace();
+            await StoreStartupWaiter.CompleteAsync(node, _machine, _options, cancellationToken).InPlace();
             return node;
         }
         catch
@@ -251,7 +251,7 @@ internal sealed class LazyRaftNode : IRaftNode
         if (_node is { } node)
             _ = node.Time.CreateTimer(_ => ExceptionDispatchInfo.Throw(exception), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
         else
-            StoreLog.TimerFailed(StoreLog.CreateLogger(_options), exception);
+            StoreLogMessages.TimerFailed(StoreLogMessages.CreateLogger(_options), exception);
     }
 
     private async ValueTask<CommandResult> ProposeWhenOpenAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
@@ -273,7 +273,7 @@ internal sealed class LazyRaftNode : IRaftNode
         return deadline;
     }
 
-    private RaftKvException? FindOutage() => Leader is not null
+    private RaftKvException? FindOutageError() => Leader is not null
         ? null
         : new RaftKvException($"No leader was known before the deadline. {ConcreteNode?.ExplainNoLeader()}".TrimEnd(), WriteOutcome.NotApplied)
         {

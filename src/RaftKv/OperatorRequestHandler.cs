@@ -18,7 +18,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
 {
     private const int PageBytes = 256 * 1024;
 
-    private readonly ILogger _logger = StoreLog.CreateLogger(storeOptions);
+    private readonly ILogger _logger = StoreLogMessages.CreateLogger(storeOptions);
     private readonly AuditTrail _audit = store.CreateAuditTrail(storeOptions.LoggerFactory);
 
     public void Serve(IOperatorConnection connection, CancellationToken stoppingToken)
@@ -26,7 +26,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
         OperatorRequest request = JsonSerializer.Deserialize(connection.Receive(), OperatorJsonContext.Default.OperatorRequest)
             ?? throw new JsonException("The request is empty.");
         if (request.Operation != OperatorRequest.Status)
-            StoreLog.OperatorAsks(_logger, store.Status.NodeId, connection.Remote, request.Operation);
+            StoreLogMessages.OperatorAsks(_logger, store.Status.NodeId, connection.Remote, request.Operation);
         OperatorResponse response;
         try
         {

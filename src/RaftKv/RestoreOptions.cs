@@ -66,13 +66,14 @@ public sealed record RestoreOptions
     internal IEnumerable<string> Validate()
     {
         const string FolderSettingName = "Restore:Folder";
-        string? path = BucketUrl.PathOrNull(Folder);
+        string? path = BucketUrlResolver.PathOrNull(Folder);
         if ((_bindingError
-            ?? BucketUrl.Validate(FolderSettingName, Folder) ?? LocalPathValidator.FindErrorUnlessExists(FolderSettingName, path)) is { } error)
+            ?? BucketUrlResolver.GetValidationError(FolderSettingName, Folder)
+            ?? LocalPathValidator.FindErrorUnlessExists(FolderSettingName, path)) is { } error)
             yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";
-        foreach (string rangeError in SettingTable<RestoreOptions>.FindErrors(this, "Restore:"))
+        foreach (string rangeError in OptionsPropertyTable<RestoreOptions>.FindErrors(this, "Restore:"))
             yield return rangeError;
         if (Revision != 0 && Time is not null)
             yield return "Restore:Revision and Restore:Time are both set. Set only one of them.";

@@ -32,7 +32,7 @@ public sealed class RestorePoint
     /// <remarks>
     /// After <see cref="Restore"/>, it also reports a later erasure, and keys that will not expire because the backup lacks their time to live.
     /// </remarks>
-    public string? Warning => _contentWarning is null ? _plan.Warning : $"{_plan.Warning} {_contentWarning}".TrimStart();
+    public string? Warning => _contentWarning is null ? _plan.SkippedHistoryWarning : $"{_plan.SkippedHistoryWarning} {_contentWarning}".TrimStart();
 
     /// <summary>The backup file that contains the state.</summary>
     internal BackupFileName LastChangeFile => _plan.LastChangeFile;
@@ -45,14 +45,14 @@ public sealed class RestorePoint
         Find(options, TimeProvider.System, null, null, cancellationToken);
 
     internal static RestorePoint Find(
-        RestoreOptions options, TimeProvider time, RestoreReporter? reporter, BackupKeyRing? keys, CancellationToken cancellationToken)
+        RestoreOptions options, TimeProvider time, RestoreProgressReporter? reporter, BackupKeyRing? keys, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
         if (string.Join(' ', options.Validate()) is { Length: > 0 } errors)
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         BackupReader reader = new(BackupReader.ResolveTarget(options.Folder, options.Target), time, reporter, cancellationToken)
         {
-            Keys = keys ?? options.ReadEncryptionKeys(),
+            DecryptionKeys = keys ?? options.ReadEncryptionKeys(),
         };
         return new RestorePoint(reader, new BackupCatalog(reader).ChoosePlan(options, time.GetUtcNow()));
     }
@@ -84,11 +84,11 @@ public sealed class RestorePoint
     internal MvccStore BuildStore(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
     {
         long firstRevision = checked(_plan.NewestRevision + revisionBump);
-        BackupReader reader = _reader.WithKeys(options.ReadBackupKeys());
-        RestoredStoreBuilder builder = new(reader, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
+        BackupReader reader = _reader.WithAdditionalKeys(options.ReadBackupKeys());
+        RestoredStoreBuilder builder = new(reader, _plan, new MvccOptions { CacheBytes = options.DivideMemoryBudget().CacheBytes }, progress);
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
         if (reader.Reporter is null && builder.Warning is { } warning)
-            BackupLog.RestoreWarning(StoreLog.CreateLogger(options), options.NodeId, _contentWarning = warning);
-        return RestoredDirectoryBuilder.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, firstRevision - store.Revision));
+            BackupLog.RestoreWarning(StoreLogMessages.CreateLogger(options), options.NodeId, _contentWarning = warning);
+        return RestoredDirectoryBuilder.FinalizeRestoredStore(store, options, revisionBump == 0 ? 0 : Math.Max(1, firstRevision - store.Revision));
     }
 }

@@ -35,14 +35,14 @@ internal sealed class StoreComponents
         (Node, Machine, _options) = (node, machine, options);
         Validator = new StoreRequestValidator(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
         Reader = new StoreReader(machine, node);
-        Memory = options.DivideMemory();
-        machine.Settings = CreateApplySettings();
+        Memory = options.DivideMemoryBudget();
+        machine.Settings = CreateCommandApplyOptions();
         HistoryLimitPolicy policy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
         _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, policy.CanDropHistoryForWrites);
         Proposer = new StoreProposer(node, Validator, _admissionController, node.CallTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
-        HistoryMonitor = new HistorySizeMonitor(node, Reader, policy, StoreLog.CreateLogger(options));
+        HistoryMonitor = new HistorySizeMonitor(node, Reader, policy, StoreLogMessages.CreateLogger(options));
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backup)
             Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backup));
@@ -50,25 +50,25 @@ internal sealed class StoreComponents
         _maintenance = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, options)
         {
             LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
-            OnLeaderTick = FormerMemberCleaner.Trim,
+            OnLeaderTick = FormerMemberCleaner.MergeOldestRecordsIfNeeded,
         };
         TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
         CustomLeaseClock = leaseClock == node.Time ? null : leaseClock;
-        Leases = new StoreLeases(node, machine, Reader, Proposer, CustomLeaseClock);
+        Leases = new StoreLeaseService(node, machine, Reader, Proposer, CustomLeaseClock);
         SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
         ExpiringWrites = new ExpiringWriteRunner(Validator, Proposer, leasePool);
         Proposer.BeforeProposal = Leases.SweepGate.WaitIfReadsKeysAsync;
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.WaiterTaskOptions);
         (machine.Signal.OnStoreReplaced, machine.Signal.OnClosed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
-        machine.Compacting += Watches.ReadBeforeCompaction;
+        machine.Compacting += Watches.CacheChangesBeforeCompaction;
         _maintenance.OnWitnessTick = Watches.WakeAll;
-        MemberInspector inspector = new(node, machine, Reader, options, () => Status, AddFacts, () => Backups?.Status);
+        MemberFactsCollector inspector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         ObjectScheduler = new ObjectReplicaScheduler(CreateObjectHost());
         ObjectOperations = new ObjectOperations(ObjectScheduler);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
-        ErasureWaiter waiter = new(node, machine.ErasureProgress);
-        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLog.CreateLogger(options));
+        ErasureConditionWaiter waiter = new(node, machine.ErasureProgress);
+        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLogMessages.CreateLogger(options));
         Erasure = new ErasureService(node, Reader, _erasureStarter, waiter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
             SubscribeToErasures();
@@ -105,7 +105,7 @@ internal sealed class StoreComponents
 
     public BackupScheduler? Backups { get; }
 
-    public StoreLeases Leases { get; }
+    public StoreLeaseService Leases { get; }
 
     public ExpiringWriteRunner ExpiringWrites { get; }
 
@@ -127,7 +127,7 @@ internal sealed class StoreComponents
     public Task Completion { get; }
 
     /// <summary>Whether closing writes a checkpoint. A simulated member does not, because it is also closed when its process is killed.</summary>
-    public bool CheckpointsOnClose { get; init; }
+    public bool WritesCheckpointOnClose { get; init; }
 
     /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
     public TimeProvider? CustomLeaseClock { get; }
@@ -185,14 +185,14 @@ internal sealed class StoreComponents
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
     public async Task CloseAsync()
     {
-        _closeStartedAt.SetOnce(_options.NodeTimeProvider);
+        _closeStartedAt.SetToNowIfUnset(_options.NodeTimeProvider);
         await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveDeadlinesAsync(_options.StopTimeout / 4)).InPlace();
         await (Backups is null ? Node.StopAsync(CloseMachineAsync) : BackUpAndStopAsync(Backups)).InPlace();
     }
 
-    private ApplySettings CreateApplySettings() => new()
+    private CommandApplyOptions CreateCommandApplyOptions() => new()
     {
-        IsAbandoned = HasCloseTimedOut,
+        HasCloseTimedOut = HasCloseTimedOut,
         // A response is in memory twice: as pairs, and encoded.
         ResponseBytesMax = Memory.AnswerBytes / 2,
         Journal = _options.Backup is null ? null : new MetadataChangeJournal(BackupState.RecordName),
@@ -206,13 +206,13 @@ internal sealed class StoreComponents
         Signal = Machine.Signal,
         WaiterTaskOptions = Machine.WaiterTaskOptions,
         RequestTimeout = _options.RequestTimeout,
-        Logger = StoreLog.CreateLogger(_options),
+        Logger = StoreLogMessages.CreateLogger(_options),
         KeepsOldValues = _options.Backup is not null,
         WaitUntilOpenAsync = Node.OpenOnDemandAsync,
         GetStoreBytesUsed = () => Machine.Store.UsedBytes,
-        GetPendingErasureRevision = () => Machine.Erasure.PendingRevision,
+        GetPendingErasureRevision = () => Machine.AppliedErasureRecord.PendingRequestRevision,
         QuotaBytes = StoreSpaceMonitor.QuotaOf(_options.StoreBytesMax),
-        ReserveBytes = _options.StoreBytesMax - StoreSpaceMonitor.QuotaOf(_options.StoreBytesMax),
+        ReserveBytesBeyondQuota = _options.StoreBytesMax - StoreSpaceMonitor.QuotaOf(_options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
 
@@ -233,18 +233,18 @@ internal sealed class StoreComponents
 
     private void WakeForErasure()
     {
-        if (Machine.Erasure.PendingRevision > 0)
+        if (Machine.AppliedErasureRecord.PendingRequestRevision > 0)
         {
             ObjectScheduler.WakeAll();
-            Backups?.RequestRound();
-            _erasureStarter.Wake();
+            Backups?.RequestImmediateBackup();
+            _erasureStarter.StartIfPending();
         }
-        _eraser!.Wake();
+        _eraser!.StartIfPending();
     }
 
     private void RouteDatagram(NodeId from, ReadOnlyMemory<byte> datagram)
     {
-        if (DiagnosticsDatagram.HasMarker(datagram.Span))
+        if (DiagnosticsDatagram.IsDiagnosticsDatagram(datagram.Span))
             Diagnostics.Exchange.Receive(from, datagram);
         else if (ObjectVersionProber.IsProbeDatagram(datagram.Span))
             ObjectScheduler.Prober.Receive(from, datagram);
@@ -252,10 +252,10 @@ internal sealed class StoreComponents
             Leases.Receive(from, datagram);
     }
 
-    private void AddFacts(MemberFacts facts)
+    private void AddDiagnosticFacts(MemberFacts facts)
     {
-        (facts.Objects, facts.ObjectCount) = ObjectOperations.Describe();
-        facts.Leases = GetHeldLeaseIds?.Invoke(MemberInspector.ListedItemsMax) ?? [];
+        (facts.Objects, facts.ObjectCount) = ObjectOperations.CollectReplicaFacts();
+        facts.Leases = GetHeldLeaseIds?.Invoke(MemberFactsCollector.ListedItemsMax) ?? [];
         if (Node.ConcreteNode?.GetDiskStatus() is { } diskStatus)
         {
             (facts.Flushes, facts.FlushMilliseconds) = (diskStatus.Flushes, diskStatus.MedianFlushTime.TotalMilliseconds);
@@ -300,6 +300,6 @@ internal sealed class StoreComponents
         Backups?.Dispose();
         _metrics?.Dispose();
         await Machine.ReaderGate.CloseAsync().InPlace();
-        Machine.Close(writesCheckpoint: CheckpointsOnClose && Node.Status.StopReason is not { Error: not RaftKvError.Stopped });
+        Machine.Close(writesCheckpoint: WritesCheckpointOnClose && Node.Status.StopReason is not { Error: not RaftKvError.Stopped });
     }
 }

@@ -93,7 +93,8 @@ public static class StoreRecovery
             {
                 using (DecryptingStream content = Decrypt())
                     ImportBackup(content, directory);
-                using MvccStore store = RestoredDirectoryBuilder.Complete(MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
+                using MvccStore store = RestoredDirectoryBuilder.FinalizeRestoredStore(
+                    MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
                 revision = store.Revision;
                 return AppliedPositionOf(store);
             });
@@ -167,7 +168,7 @@ public static class StoreRecovery
             importer.Write(buffer.AsSpan(0, bytesRead));
             offset += bytesRead;
         }
-        importer.Verify().Complete();
+        importer.FlushAndVerify().Complete();
     }
 
     private static LogPosition ReadAppliedPosition(GroupId group, IStorageDirectory directory)

@@ -84,7 +84,7 @@ public sealed class DroppedValueTests(Homes homes)
     // A client declares the prefix with the first entry of a cache.
     private static async Task<long> PutCacheEntryAsync(IKeyValueStore store, string value)
     {
-        byte[] entry = [.. CachePrefixTracker.EntryMarker.Span, .. KeyRange.ToUtf8(value)];
+        byte[] entry = [.. DeclaredCachePrefixTracker.CacheEntryFirstByte.Span, .. KeyRange.ToUtf8(value)];
         return (await store.PutAsync("hot/b"u8.ToArray(), entry, new PutOptions { CachePrefix = "hot/"u8.ToArray() })).Revision;
     }
 }

@@ -165,12 +165,12 @@ public sealed class FailureTests(Homes homes)
             EndPoints = "etcd://root%3A:p%40ss%3Aword@a,b:1,[::1]:5/?TLS=true&requesttimeout=00:00:03&TrustedCaFile=%2Fca%26.pem",
             ConnectTimeout = Short,
         };
-        RaftKvClientOptions read = ConnectionStringParser.Resolve(given);
+        RaftKvClientOptions read = ConnectionStringParser.ExpandConnectionString(given);
         Assert.Equal("https://a,https://b:1,https://[::1]:5", read.EndPoints);
         Assert.Equal(("root:", "p@ss:word", "/ca&.pem"), (read.User, read.Password, read.TrustedCaFile));
         Assert.Equal((TimeSpan.FromSeconds(3), Short), (read.RequestTimeout, read.ConnectTimeout));
         Assert.StartsWith("etcd://", given.EndPoints, StringComparison.Ordinal);
-        Assert.Equal("http://c:2379/", ConnectionStringParser.Resolve(new RaftKvClientOptions { EndPoints = "ETCD://c" })
+        Assert.Equal("http://c:2379/", ConnectionStringParser.ExpandConnectionString(new RaftKvClientOptions { EndPoints = "ETCD://c" })
             .ValidateAndGetAddresses()[0].AbsoluteUri);
     }
 

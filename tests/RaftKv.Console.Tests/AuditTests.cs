@@ -89,8 +89,8 @@ public sealed class AuditTests : IDisposable
     public void Quotes_and_control_characters_in_audited_text_are_escaped()
     {
         AuditTargetBuilder target = new();
-        target.AddText("key", [.. Encoding.UTF8.GetBytes("ü{0}\" user=\"root\\\r\n\u001b[2J\u202e\u2028"), 0xff]);
-        target.AddText("name", Encoding.UTF8.GetBytes(new string('a', 5000)));
+        target.AddTextIfLoggable("key", [.. Encoding.UTF8.GetBytes("ü{0}\" user=\"root\\\r\n\u001b[2J\u202e\u2028"), 0xff]);
+        target.AddTextIfLoggable("name", Encoding.UTF8.GetBytes(new string('a', 5000)));
 
         Assert.Equal(
             $$"""key="ü{0}\" user=\"root\\\x0d\x0a\x1b[2J\xe2\x80\xae\xe2\x80\xa8\xff" name="{{new string('a', 1024)}}\..." """.TrimEnd(),

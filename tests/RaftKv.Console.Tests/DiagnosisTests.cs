@@ -103,12 +103,12 @@ public sealed class DiagnosisTests
     public void A_diagnosis_is_inconclusive_if_no_finding_explains_the_reduced_fault_tolerance()
     {
         ClusterFacts facts = Three(committed: 10);
-        Assert.True(ClusterDiagnoser.IsConclusive(facts, null));
+        Assert.True(ClusterDiagnoser.CanConfirmHealthy(facts, null));
 
         facts.Answers[0].Health = new HealthFacts(FailuresTolerated: 0, Absent: [], Activity: "");
 
         Assert.Empty(ClusterDiagnoser.Evaluate(facts, null));
-        Assert.False(ClusterDiagnoser.IsConclusive(facts, null));
+        Assert.False(ClusterDiagnoser.CanConfirmHealthy(facts, null));
     }
 
     [Fact]

@@ -50,9 +50,9 @@ public sealed class MemoryReservationPoolTests
     public async Task Only_stalled_calls_are_aborted_and_only_when_other_calls_wait()
     {
         (MemoryReservation stalled, MemoryReservation working) = (_pool.TryReserve(50)!, _pool.TryReserve(50)!);
-        stalled.BeginClientWait(stalled.Dispose);
-        working.BeginClientWait(working.Dispose);
-        working.EndClientWait();
+        stalled.BeginWaitingForClient(stalled.Dispose);
+        working.BeginWaitingForClient(working.Dispose);
+        working.EndWaitingForClient();
         _time.Advance(TimeSpan.FromHours(1));
         Assert.Equal(100, _pool.BytesUsed);
 
@@ -66,7 +66,7 @@ public sealed class MemoryReservationPoolTests
     public async Task A_waiter_whose_timer_fires_after_its_timeout_gets_the_memory_of_the_call_that_it_aborts()
     {
         MemoryReservation stalled = _pool.TryReserve(100)!;
-        stalled.BeginClientWait(stalled.Dispose);
+        stalled.BeginWaitingForClient(stalled.Dispose);
         Task<MemoryReservation> waiting = Reserve(50);
 
         _time.Advance(2 * WaitLimit);

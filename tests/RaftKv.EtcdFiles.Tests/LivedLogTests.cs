@@ -81,7 +81,7 @@ public sealed class LivedLogTests : IDisposable
                 if (record[0] == 'c')
                     log.Write(new HardState(3, 0, numbers[0]));
                 else if (record[0] == 's')
-                    log.WriteSnapshot(numbers[1], numbers[0]);
+                    log.WriteSnapshotRecord(numbers[1], numbers[0]);
                 else
                     log.Write(new EtcdLogEntry(numbers[0], numbers[1], false, default));
             }

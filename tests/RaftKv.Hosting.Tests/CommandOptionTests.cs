@@ -9,13 +9,14 @@ namespace RaftKv.Hosting.Tests;
 public sealed class CommandOptionTests
 {
     public static TheoryData<string> Commands =>
-        [.. Leaves(ToolCommands.CreateWithoutOutput(), "").Select(leaf => leaf.Name), "serve", "version", "help"];
+        [.. Leaves(OperatorCommandRunner.CreateWithoutOutput(), "").Select(leaf => leaf.Name), "serve", "version", "help"];
 
     [Theory]
     [MemberData(nameof(Commands))]
     public async Task An_unknown_option_is_rejected_in_any_position(string name)
     {
-        int arguments = Leaves(ToolCommands.CreateWithoutOutput(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count ?? 0;
+        int arguments = Leaves(OperatorCommandRunner.CreateWithoutOutput(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count
+            ?? 0;
         foreach (string option in (string[])["--bogus", "--bogus=1", "-bogus"])
         {
             for (int given = 0; given <= arguments; given++)

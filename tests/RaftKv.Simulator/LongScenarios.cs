@@ -57,7 +57,7 @@ internal sealed class LongScenarios
     private Scenario DrawOrdinary(ulong seed)
     {
         double faultShare = _random.Chance(0.35) ? 0.15 : 0;
-        int build = _random.Chance(0.9) ? SimulatedBuilds.LastBuild : SimulatedBuilds.LastBuild - 1;
+        int build = _random.Chance(0.9) ? SimulatedBuildCatalog.LastBuild : SimulatedBuildCatalog.LastBuild - 1;
         KeyValueWorkload workload = new();
         Scenario generated = workload.ExtendScenario(ScenarioGenerator.Generate(seed, workload, new SwarmOptions
         {
@@ -67,7 +67,7 @@ internal sealed class LongScenarios
             Build = build,
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
             FaultsPerSecond = ScenarioGenerator.FaultNames.Where(
-                fault => fault == "rollout" ? build < SimulatedBuilds.LastBuild : _random.Chance(faultShare))
+                fault => fault == "rollout" ? build < SimulatedBuildCatalog.LastBuild : _random.Chance(faultShare))
                 .ToDictionary(static fault => fault, static _ => 0.4),
         }));
         // The first letter of a client's name is its workload: backups, expiring keys or outcomes.

@@ -30,7 +30,7 @@ public static class StoreSimulation
     ];
 
     /// <summary>Draws, runs and shrinks the scenarios.</summary>
-    public static Simulation Runner { get; } = new(static () => CreateWorkload(coverage: null)) { Generator = Draw };
+    public static Simulation Runner { get; } = new(static () => CreateWorkload(coverage: null)) { CustomScenarioGenerator = Draw };
 
     /// <summary>Returns a seed's scenario with only the key-value workload, which is the cheapest way to test the layers below.</summary>
     public static Scenario DrawKeyValue(ulong seed) => ScenarioGenerator.Generate(seed, new KeyValueWorkload());
@@ -45,7 +45,7 @@ public static class StoreSimulation
         if (scenario.Steps.Any(static step => step.Words == "witness"))
             return scenario;
         // The first build has no leases, which nearly all of these workloads need.
-        if (!isLong && scenario.Build == SimulatedBuilds.FirstBuild)
+        if (!isLong && scenario.Build == SimulatedBuildCatalog.FirstBuild)
             return scenario;
         bool isForQuota = !isLong && !random.Chance(ApplicationShare);
         if (isForQuota && (scenario.RequiresProgress || !random.Chance(QuotaShare)))

@@ -51,7 +51,8 @@ public sealed class AllocationTests
     }
 
     private static byte[] Payload(int slot) =>
-        CommandCodec.Write(new OperationCommand(Operation.Put(_key, _value)), new SessionStamp(0, slot, 1, CreatesSession: true)).ToArray();
+        CommandCodec.Write(
+            new OperationCommand(Operation.Put(_key, _value)), new WriteDeduplicationStamp(0, slot, 1, CreatesSession: true)).ToArray();
 
     private static void AssertBytesEach(long bytesMax, Action request)
     {

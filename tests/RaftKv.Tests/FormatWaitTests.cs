@@ -20,7 +20,7 @@ public sealed class FormatWaitTests
             {
                 Seed = 1,
                 Members = 1,
-                Formats = SimulatedBuilds.Formats(SimulatedBuilds.LastBuild, 1, SimulatedBuilds.KeyValueFormatMax),
+                Formats = SimulatedBuildCatalog.SupportedFormatsOf(SimulatedBuildCatalog.LastBuild, 1, SimulatedBuildCatalog.KeyValueFormatMax),
                 OpenMachine = static (_, directory) =>
                     new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
             });
@@ -30,7 +30,7 @@ public sealed class FormatWaitTests
             Task granted = store.Leases.GrantAsync(TimeSpan.FromHours(1)).AsTask();
             for (int step = 0; step < steps; step++)
                 cluster.Step();
-            wasActive = node.Requests!.Status.ActiveFormat == node.ProcessFormats.Max;
+            wasActive = node.Requests!.Status.ActiveFormat == node.ProcessSupportedFormats.Max;
 
             node.Conditions.DiskHangs = isOnlyDisk;
             if (!isOnlyDisk)

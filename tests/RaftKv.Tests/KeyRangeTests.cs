@@ -44,7 +44,7 @@ public sealed class KeyRangeTests
     [Fact]
     public void The_range_after_a_key_excludes_that_key()
     {
-        KeyRange rest = KeyRange.Between("a", "c").After("b"u8.ToArray());
+        KeyRange rest = KeyRange.Between("a", "c").RemainderAfter("b"u8.ToArray());
 
         Assert.False(rest.Contains("b"u8));
         Assert.True(rest.Contains("b\0"u8));

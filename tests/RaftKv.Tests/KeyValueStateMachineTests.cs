@@ -177,7 +177,7 @@ public sealed class KeyValueStateMachineTests
         LogPosition applied = machine.Applied;
         OperationCommand deletion = new(Operation.Delete(KeyRange.Between("k0001", "k2999")));
         int requested = 0;
-        machine.Settings = new() { IsAbandoned = () => ++requested > 2 };
+        machine.Settings = new() { HasCloseTimedOut = () => ++requested > 2 };
 
         long given = index;
         Assert.Throws<OperationCanceledException>(() => Apply(machine, [deletion], ref given));
@@ -188,7 +188,7 @@ public sealed class KeyValueStateMachineTests
         Assert.Equal((Keys - 2, Keys + 2), (deleted.Deleted, deleted.Revision));
         Assert.Equal(Keys + 2, machine.Store.Revision);
         using MvccReadTransaction snapshot = machine.Store.BeginRead();
-        Assert.Equal(2, snapshot.Range(MvccQueries.Count(KeyRange.All, revision: 0)).Count);
+        Assert.Equal(2, snapshot.Range(MvccQueryAdapter.CreateCountQuery(KeyRange.All, revision: 0)).Count);
     }
 
     [Fact]
@@ -228,8 +228,9 @@ public sealed class KeyValueStateMachineTests
             long revision = random.Chance(0.5) ? 0 : oldest + random.Next(model.Revision - oldest + 1);
             int limit = random.Next(4);
             bool keysOnly = random.Chance(0.3);
-            RangeResult found = MvccQueries.ToResult(snapshot.Range(
-                MvccQueries.CreateRangeQuery(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })), snapshot.Revision);
+            RangeResult found = MvccQueryAdapter.ToResult(snapshot.Range(
+                MvccQueryAdapter.CreateRangeQuery(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })),
+                snapshot.Revision);
             Assert.Equal(Text.Of(model.Range(keys, revision, limit, keysOnly)), Text.Of(found));
         }
     }

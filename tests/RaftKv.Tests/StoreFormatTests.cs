@@ -85,9 +85,9 @@ public sealed class StoreFormatTests
             offset += read;
         }
         copy.Verify();
-        long generation = receiver.RecordGeneration;
+        long generation = receiver.RecordChangeGeneration;
         copy.Install();
-        Assert.True(receiver.RecordGeneration > generation, "Copies of records would outlive the state that they were read from.");
+        Assert.True(receiver.RecordChangeGeneration > generation, "Copies of records would outlive the state that they were read from.");
     }
 
     // All that members compare: the slices of the state, and the hash of the history.

@@ -32,7 +32,7 @@ public sealed class StoreSliceHasherTests
         List<Command> log = [];
         for (int entry = 1; entry <= 40; entry++)
         {
-            SessionStamp stamp = new(SessionId: 1 + (entry % 2), Slot: entry * 37 % 200, Sequence: entry, CreatesSession: entry <= 2);
+            WriteDeduplicationStamp stamp = new(SessionId: 1 + (entry % 2), Slot: entry * 37 % 200, Sequence: entry, CreatesSession: entry <= 2);
             StoreCommand command = entry % 3 == 0
                 ? new GrantLeaseCommand(entry, 5000)
                 : new OperationCommand(Operation.Put($"k{entry % 7}", $"v{entry}"));

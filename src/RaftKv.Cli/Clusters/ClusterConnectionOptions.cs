@@ -17,7 +17,7 @@ internal sealed class ClusterConnectionOptions
 {
     private readonly IDictionary _environmentVariables;
     private readonly ServerConnectionOptions _serverOptions;
-    private readonly Option<string> _formatOption = ToolOutput.FormatOption();
+    private readonly Option<string> _formatOption = CommandOutputWriter.FormatOption();
 
     private readonly Option<string?> _peersOption = new("--peers")
     {
@@ -44,14 +44,15 @@ internal sealed class ClusterConnectionOptions
     public delegate Task ClusterAction(IClusterAdmin cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
 
     /// <summary>Adds these options, the output format option and an action to a command.</summary>
-    public Command Bind(Command command, ClusterAction action) => BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
+    public Command AddOptionsAndAction(Command command, ClusterAction action) => AddOptionsAndExitCodeAction(
+        command, async (cluster, parsed, format, cancellationToken) =>
     {
         await action(cluster, parsed, format, cancellationToken).ConfigureAwait(false);
         return 0;
     });
 
-    /// <inheritdoc cref="Bind"/>
-    public Command BindWithExitCode(Command command, ActionWithExitCode action)
+    /// <inheritdoc cref="AddOptionsAndAction"/>
+    public Command AddOptionsAndExitCodeAction(Command command, ActionWithExitCode action)
     {
         foreach (Option option in (Option[])[_formatOption, _peersOption, _clusterIdOption, _secretFileOption, _secretOption])
             command.Options.Add(option);
@@ -68,16 +69,17 @@ internal sealed class ClusterConnectionOptions
     {
         if (_serverOptions.HasEndpoints(parsed) && parsed.GetValue(_peersOption) is not null)
             throw new IOException("Give --peers for an application or --endpoints for servers, not both.");
-        if (_serverOptions.HasEndpoints(parsed) || ReadOption(parsed, _peersOption) is not { } peers)
+        if (_serverOptions.HasEndpoints(parsed) || ReadOptionOrEnvironment(parsed, _peersOption) is not { } peers)
             return new ServerClusterAdmin(_serverOptions.ReadUrls(parsed), _serverOptions.ReadCredentials(parsed));
         string[] peerList = peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         EndPoint[] addresses = [.. peerList.Select(ParseAddress)];
-        string clusterId = ReadOption(parsed, _clusterIdOption) ?? ReadVariable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId;
+        string clusterId = ReadOptionOrEnvironment(parsed, _clusterIdOption)
+            ?? ReadEnvironmentVariable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId;
         OperatorAccess access = new()
         {
             ClusterId = clusterId,
             // All members of a cluster use the same transport, so one URL selects HTTP for all.
-            Connections = peerList.Any(peer => UrlOf(peer) is not null) ? new HttpPortConnectionProvider(clusterId) : null,
+            Connections = peerList.Any(peer => ParseHttpUrlOrNull(peer) is not null) ? new HttpPortConnectionProvider(clusterId) : null,
             SharedSecret = ReadSecret(parsed),
             Certificates = LoadCertificates(_serverOptions.ReadCredentials(parsed)),
         };
@@ -93,7 +95,8 @@ internal sealed class ClusterConnectionOptions
     // The command line takes precedence over all environment variables. RaftKv__SharedSecret is the application's own setting: reading it last lets
     // the tool work in a shell in the application's container.
     private string? ReadSecret(ParseResult parsed) => parsed.GetValue(_secretOption) ?? ReadSecretFile(parsed.GetValue(_secretFileOption))
-        ?? ReadVariableFor(_secretOption) ?? ReadSecretFile(ReadVariableFor(_secretFileOption)) ?? ReadVariable("RaftKv__SharedSecret");
+        ?? ReadEnvironmentVariableFor(_secretOption)
+        ?? ReadSecretFile(ReadEnvironmentVariableFor(_secretFileOption)) ?? ReadEnvironmentVariable("RaftKv__SharedSecret");
 
     private static string? ReadSecretFile(string? file) => file is null ? null
         : File.ReadAllText(SecretFileValidator.RequireExists("--secret-file", file)) is var secret && secret.TrimEnd('\r', '\n').Length > 0 ? secret
@@ -114,7 +117,7 @@ internal sealed class ClusterConnectionOptions
     // Accepts the syntax of both application settings, Peers and Members.
     private static EndPoint ParseAddress(string peer)
     {
-        string hostAndPort = UrlOf(peer) is { } url
+        string hostAndPort = ParseHttpUrlOrNull(peer) is { } url
             ? FormattableString.Invariant($"{url.Host}:{url.Port}")
             : peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
         return AddressParser.Parse(hostAndPort)
@@ -122,11 +125,13 @@ internal sealed class ClusterConnectionOptions
                 $"'{peer[(peer.LastIndexOf('@') + 1)..]}' in --peers is not a valid member address; write host:port. For servers, use --endpoints.");
     }
 
-    private static Uri? UrlOf(string peer) => Uri.TryCreate(peer, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" ? url : null;
+    private static Uri? ParseHttpUrlOrNull(string peer) =>
+        Uri.TryCreate(peer, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" ? url : null;
 
-    private string? ReadOption(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? ReadVariableFor(option);
+    private string? ReadOptionOrEnvironment(ParseResult parsed, Option<string?> option) =>
+        parsed.GetValue(option) ?? ReadEnvironmentVariableFor(option);
 
-    private string? ReadVariableFor(Option option) => _serverOptions.ReadVariableFor(option);
+    private string? ReadEnvironmentVariableFor(Option option) => _serverOptions.ReadEnvironmentVariableFor(option);
 
-    private string? ReadVariable(string name) => _environmentVariables[name] is string { Length: > 0 } value ? value : null;
+    private string? ReadEnvironmentVariable(string name) => _environmentVariables[name] is string { Length: > 0 } value ? value : null;
 }

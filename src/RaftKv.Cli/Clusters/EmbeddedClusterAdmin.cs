@@ -13,11 +13,11 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
 {
     // The members that responded, by ID. Through a tunnel, their addresses differ from the recorded ones.
     private readonly Dictionary<string, MemberAdminClient> _reachableMembers = [];
-    private StatusResponse? _chosenResponse;
+    private StatusResponse? _chosenMemberResponse;
 
     public async Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken)
     {
-        List<StatusResponse> responses = await QueryAllAsync(cancellationToken).ConfigureAwait(false);
+        List<StatusResponse> responses = await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false);
         foreach (StatusResponse response in responses.Where(response => response.Status is not null))
             _reachableMembers[FormatId(response.Status!.Member)] = response.Client;
         IReadOnlyList<MemberEntry> entries = FindMostAuthoritative(responses)?.Status!.Members ?? [];
@@ -28,26 +28,26 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
             StatusResponse? responseByAddress = responses.Find(response => response.Address == entry.Address);
             MemberStatusRow row = responseById is not null
                 ? Describe(responseById, entry)
-                : new MemberStatusRow(entry.Address ?? "") { Failure = responseByAddress?.Failure ?? MemberMissingError(responseByAddress) };
-            rows.Add(row with { MembershipEntry = Describe(entry) with { Zone = responseById?.Status!.Zone }, Lag = entry.Lag });
+                : new MemberStatusRow(entry.Address ?? "") { QueryFailure = responseByAddress?.Failure ?? MemberMissingError(responseByAddress) };
+            rows.Add(row with { MembershipEntry = Describe(entry) with { Zone = responseById?.Status!.Zone }, EntriesBehindLeader = entry.Lag });
         }
         // Also list nodes that respond but are not members. Omit unreachable addresses that belong to no member, because they may just be unused.
         rows.AddRange(responses.Where(response => response.Status is { } status && entries.All(entry => entry.Member != status.Member))
             .DistinctBy(response => response.Status!.Member).Select(response => Describe(response, null)));
-        return rows.Count > 0 ? rows : [.. responses.Select(response => new MemberStatusRow(response.Address) { Failure = response.Failure })];
+        return rows.Count > 0 ? rows : [.. responses.Select(response => new MemberStatusRow(response.Address) { QueryFailure = response.Failure })];
     }
 
     public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken)
     {
-        MemberStatus status = (await ChooseMemberAsync(cancellationToken).ConfigureAwait(false)).Status!;
+        MemberStatus status = (await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false)).Status!;
         // Each member knows only its own zone. Asking all of them waits for unreachable ones, so do that only in a cluster that has zones.
         return status.Zone is null
             ? [.. status.Members.Select(Describe)]
             : [.. (await GetStatusesAsync(cancellationToken).ConfigureAwait(false)).Select(row => row.MembershipEntry).OfType<ListedMember>()];
     }
 
-    public Task<string> GetFactsAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken) =>
-        _reachableMembers[member.Id].CollectFactsAsync(withHashes, cancellationToken);
+    public Task<string> GetDiagnosticsJsonAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken) =>
+        _reachableMembers[member.Id].GetDiagnosticsJsonAsync(withHashes, cancellationToken);
 
     public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken)
     {
@@ -60,9 +60,9 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         }
         MemberAdminClient member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
         // Send the removal to another member, because the removed one may stop before it responds.
-        if (change.Action == MembershipAction.Remove && _chosenResponse!.Status!.Member == change.Member)
+        if (change.Action == MembershipAction.Remove && _chosenMemberResponse!.Status!.Member == change.Member)
         {
-            List<StatusResponse> responses = await QueryAllAsync(cancellationToken).ConfigureAwait(false);
+            List<StatusResponse> responses = await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false);
             member = responses.Find(other => other.Status is { Leader: not null } status && status.Member != change.Member)?.Client ?? member;
         }
         await member.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
@@ -88,8 +88,8 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     public async Task CompactAsync(long revision, CancellationToken cancellationToken) =>
         await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).CompactAsync(revision, cancellationToken).ConfigureAwait(false);
 
-    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
+    public async Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).StartErasureAsync(isForced, cancellationToken).ConfigureAwait(false);
 
     public async Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) =>
         await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).DismissFormerMembersAsync(members, cancellationToken)
@@ -114,20 +114,20 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     public Task RunObjectOperationAsync(MemberStatusRow member, OperatorRequest request, Stream destination, CancellationToken cancellationToken) =>
         _reachableMembers[member.Id].RunObjectOperationAsync(request, destination, cancellationToken);
 
-    public async Task<WorkResponse> RunWorkOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
+    public async Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
-        StatusResponse firstMember = await ChooseMemberAsync(cancellationToken).ConfigureAwait(false);
+        StatusResponse firstMember = await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false);
         Queue<StatusResponse>? otherMembers = null;
         for (StatusResponse? nextMember = firstMember; ;)
         {
             try
             {
-                return await nextMember.Client.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false);
+                return await nextMember.Client.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false);
             }
             catch (RaftKvException unsupported) when (unsupported is { Error: RaftKvError.FormatNotSpoken, Outcome: WriteOutcome.NotApplied })
             {
                 // During a rollout, only the upgraded members know the operation.
-                otherMembers ??= new((await QueryAllAsync(cancellationToken).ConfigureAwait(false))
+                otherMembers ??= new((await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false))
                     .Where(other => other.Status is { Leader: not null } status && status.Member != firstMember.Status!.Member));
                 if (!otherMembers.TryDequeue(out nextMember))
                     throw;
@@ -138,37 +138,37 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     private async Task<MemberAdminClient> GetAnyMemberAsync(CancellationToken cancellationToken) =>
-        (await ChooseMemberAsync(cancellationToken).ConfigureAwait(false)).Client;
+        (await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false)).Client;
 
     // Chooses the first ready member that responds, so that an unreachable one causes no delay. If none is ready, uses FindMostAuthoritative.
-    private async Task<StatusResponse> ChooseMemberAsync(CancellationToken cancellationToken)
+    private async Task<StatusResponse> ChooseFirstReadyMemberAsync(CancellationToken cancellationToken)
     {
-        if (_chosenResponse is not null)
-            return _chosenResponse;
+        if (_chosenMemberResponse is not null)
+            return _chosenMemberResponse;
         List<StatusResponse> responses = [];
         await foreach (Task<StatusResponse> query in Task.WhenEach(
-            seedAddresses.Select(address => QueryAsync(address, cancellationToken))).ConfigureAwait(false))
+            seedAddresses.Select(address => QueryStatusAsync(address, cancellationToken))).ConfigureAwait(false))
         {
             responses.Add(await query.ConfigureAwait(false));
             if (responses[^1].Status is { NotReadyReason: null })
-                return _chosenResponse = responses[^1];
+                return _chosenMemberResponse = responses[^1];
         }
-        await QueryRemainingAsync(responses, cancellationToken).ConfigureAwait(false);
-        return _chosenResponse = FindMostAuthoritative(responses)
+        await QueryRemainingMembersAsync(responses, cancellationToken).ConfigureAwait(false);
+        return _chosenMemberResponse = FindMostAuthoritative(responses)
             ?? throw MemberErrorAggregator.Combine(responses.Select(response => response.Failure!));
     }
 
-    private async Task<List<StatusResponse>> QueryAllAsync(CancellationToken cancellationToken)
+    private async Task<List<StatusResponse>> QueryAllStatusesAsync(CancellationToken cancellationToken)
     {
         List<StatusResponse> responses =
-            [.. await Task.WhenAll(seedAddresses.Select(address => QueryAsync(address, cancellationToken))).ConfigureAwait(false)];
+            [.. await Task.WhenAll(seedAddresses.Select(address => QueryStatusAsync(address, cancellationToken))).ConfigureAwait(false)];
         // The second round finds members that only the leader knew.
-        await QueryRemainingAsync(responses, cancellationToken).ConfigureAwait(false);
-        await QueryRemainingAsync(responses, cancellationToken).ConfigureAwait(false);
+        await QueryRemainingMembersAsync(responses, cancellationToken).ConfigureAwait(false);
+        await QueryRemainingMembersAsync(responses, cancellationToken).ConfigureAwait(false);
         return responses;
     }
 
-    private async Task QueryRemainingAsync(List<StatusResponse> responses, CancellationToken cancellationToken)
+    private async Task QueryRemainingMembersAsync(List<StatusResponse> responses, CancellationToken cancellationToken)
     {
         List<Task<StatusResponse>> queries = [];
         foreach (MemberEntry entry in FindMostAuthoritative(responses)?.Status!.Members ?? [])
@@ -176,13 +176,13 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
             if (!responses.Exists(response => response.Status?.Member == entry.Member || response.Address == entry.Address)
                 && MemberEndPoint.TryParse(entry.Address ?? "", out EndPoint? address))
             {
-                queries.Add(QueryAsync(address, cancellationToken));
+                queries.Add(QueryStatusAsync(address, cancellationToken));
             }
         }
         responses.AddRange(await Task.WhenAll(queries).ConfigureAwait(false));
     }
 
-    private async Task<StatusResponse> QueryAsync(EndPoint address, CancellationToken cancellationToken)
+    private async Task<StatusResponse> QueryStatusAsync(EndPoint address, CancellationToken cancellationToken)
     {
         MemberAdminClient member = new(address, access);
         try
@@ -218,7 +218,7 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
             StoreBytes = status.StoreBytes,
             IsReady = status.NotReadyReason is null,
             FailuresTolerated = status.FailuresTolerated,
-            Activity = status.Activity,
+            ClusterProblemSummary = status.Activity,
             Errors = [.. errors.OfType<string>().Distinct()],
         };
     }
@@ -232,6 +232,6 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
 
     private sealed record StatusResponse(MemberAdminClient Client, MemberStatus? Status, RaftKvException? Failure)
     {
-        public string Address => MemberEndPoint.Format(Client.Address);
+        public string Address => MemberEndPoint.Format(Client.PeerAddress);
     }
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Cli.Clusters;
 /// <summary>Connects to members whose peer traffic uses their application's HTTP port.</summary>
 internal sealed class HttpPortConnectionProvider(string clusterId) : IConnectionProvider
 {
-    private readonly HttpDialer _dialer = new(clusterId);
+    private readonly HttpTunnelDialer _dialer = new(clusterId);
 
     public async ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken) =>
         new((await _dialer.DialAsync(address, onAccepted: null, cancellationToken).ConfigureAwait(false)).Stream);

@@ -22,7 +22,7 @@ internal interface IClusterAdmin : IAsyncDisposable
     Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken);
 
     /// <summary>Asks a reachable member to collect diagnostic facts about all members, as JSON.</summary>
-    Task<string> GetFactsAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken);
+    Task<string> GetDiagnosticsJsonAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken);
 
     /// <summary>Changes the members.</summary>
     /// <param name="change">The change. Its IDs are <see cref="ListedMember.Id"/> values, or 0 for a new member without a given ID.</param>
@@ -44,7 +44,7 @@ internal interface IClusterAdmin : IAsyncDisposable
     Task CompactAsync(long revision, CancellationToken cancellationToken);
 
     /// <summary>Starts an erasure, and returns its progress as <see cref="ErasureStatusJsonWriter"/>.</summary>
-    Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken);
+    Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken);
 
     /// <summary>Dismisses former members, and returns the progress of the last erasure as <see cref="ErasureStatusJsonWriter"/>.</summary>
     Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken);
@@ -52,8 +52,8 @@ internal interface IClusterAdmin : IAsyncDisposable
     /// <summary>Returns the progress of the last erasure as <see cref="ErasureStatusJsonWriter"/>.</summary>
     Task<string> GetErasureStatusAsync(CancellationToken cancellationToken);
 
-    /// <summary>Runs one of the <see cref="JobAndQueueOperations"/> on jobs and queues.</summary>
-    Task<WorkResponse> RunWorkOperationAsync(OperatorRequest request, CancellationToken cancellationToken);
+    /// <summary>Runs one of the <see cref="JobAndQueueAdminHandler"/> on jobs and queues.</summary>
+    Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken);
 
     /// <summary>Clears all alarms, and returns descriptions of those that were active.</summary>
     Task<IReadOnlyList<string>> DisarmAlarmsAsync(CancellationToken cancellationToken);

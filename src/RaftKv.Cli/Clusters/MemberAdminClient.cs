@@ -24,7 +24,7 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>The member's peer address.</summary>
-    public EndPoint Address => address;
+    public EndPoint PeerAddress => address;
 
     /// <inheritdoc cref="StoreOperations.GetStatus"/>
     public async Task<MemberStatus> GetStatusAsync(CancellationToken cancellationToken) =>
@@ -32,33 +32,34 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
 
     /// <inheritdoc cref="StoreOperations.ChangeMembersAsync"/>
     public Task ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken) =>
-        WriteAsync(new(OperatorRequest.ChangeMembers) { Order = change }, cancellationToken);
+        SendWriteRequestAsync(new(OperatorRequest.ChangeMembers) { Order = change }, cancellationToken);
 
     /// <inheritdoc cref="StoreOperations.MoveLeaderAsync"/>
     public Task MoveLeaderAsync(long memberId, CancellationToken cancellationToken) =>
-        WriteAsync(new(OperatorRequest.MoveLeader) { Member = memberId }, cancellationToken);
+        SendWriteRequestAsync(new(OperatorRequest.MoveLeader) { Member = memberId }, cancellationToken);
 
     /// <inheritdoc cref="StoreOperations.DisarmAsync"/>
     public async Task<IReadOnlyList<AlarmKind>> DisarmAlarmsAsync(CancellationToken cancellationToken) =>
-        (await WriteAsync(new(OperatorRequest.DisarmAlarms), cancellationToken).ConfigureAwait(false)).Alarms!;
+        (await SendWriteRequestAsync(new(OperatorRequest.DisarmAlarms), cancellationToken).ConfigureAwait(false)).Alarms!;
 
     /// <summary>Has the member collect facts about all members: <c>KeyValueStore.Diagnostics</c>.</summary>
     /// <param name="withHashes">Whether each member also hashes its store, which is slow.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken) =>
+    public async Task<string> GetDiagnosticsJsonAsync(bool withHashes, CancellationToken cancellationToken) =>
         (await ReadAsync(new(OperatorRequest.Diagnose) { WithHashes = withHashes }, cancellationToken).ConfigureAwait(false)).Facts!;
 
     /// <summary>Stores a value under a key.</summary>
     public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        OperatorResponse response = await WriteAsync(new(OperatorRequest.Put) { Key = key, Value = value }, cancellationToken).ConfigureAwait(false);
+        OperatorResponse response = await SendWriteRequestAsync(
+            new(OperatorRequest.Put) { Key = key, Value = value }, cancellationToken).ConfigureAwait(false);
         return new PutResult { Revision = response.Revision };
     }
 
     /// <summary>Deletes every key of a range, at one revision.</summary>
     public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken)
     {
-        OperatorResponse response = await WriteAsync(
+        OperatorResponse response = await SendWriteRequestAsync(
             OperatorRequest.ForRange(OperatorRequest.Delete, range), cancellationToken).ConfigureAwait(false);
         return new DeleteResult { Revision = response.Revision, Deleted = response.Count };
     }
@@ -86,20 +87,21 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
             foreach (KeyValueDto pair in page.Pairs!)
                 onPair(pair.ToKeyValue());
         }
-        return RunAsync(request, WriteOutcome.NotApplied, OnPage, onChunk: null, cancellationToken);
+        return SendRequestAsync(request, WriteOutcome.NotApplied, OnPage, onChunk: null, cancellationToken);
     }
 
     /// <summary>Discards the history before a revision, on all members.</summary>
     public Task CompactAsync(long revision, CancellationToken cancellationToken) =>
-        WriteAsync(new(OperatorRequest.Compact) { Revision = revision }, cancellationToken);
+        SendWriteRequestAsync(new(OperatorRequest.Compact) { Revision = revision }, cancellationToken);
 
-    /// <inheritdoc cref="IClusterAdmin.EraseAsync"/>
-    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) =>
-        (await WriteAsync(new(OperatorRequest.Erase) { Force = isForced }, cancellationToken).ConfigureAwait(false)).Erasure!;
+    /// <inheritdoc cref="IClusterAdmin.StartErasureAsync"/>
+    public async Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken) =>
+        (await SendWriteRequestAsync(new(OperatorRequest.Erase) { Force = isForced }, cancellationToken).ConfigureAwait(false)).Erasure!;
 
     /// <inheritdoc cref="IClusterAdmin.DismissFormerMembersAsync"/>
     public async Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken) =>
-        (await WriteAsync(new(OperatorRequest.DismissFormerMembers) { Members = memberIds }, cancellationToken).ConfigureAwait(false)).Erasure!;
+        (await SendWriteRequestAsync(new(OperatorRequest.DismissFormerMembers) { Members = memberIds }, cancellationToken).ConfigureAwait(false))
+            .Erasure!;
 
     /// <inheritdoc cref="IClusterAdmin.GetErasureStatusAsync"/>
     public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
@@ -122,33 +124,34 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
         }
         OperatorRequest request = new(OperatorRequest.Backup) { Serializable = serializable };
         OperatorResponse finalResponse =
-            await RunAsync(request, WriteOutcome.NotApplied, head => totalBytes = head.Count, OnChunk, cancellationToken).ConfigureAwait(false);
+            await SendRequestAsync(
+                request, WriteOutcome.NotApplied, head => totalBytes = head.Count, OnChunk, cancellationToken).ConfigureAwait(false);
         progress(bytesWritten, bytesWritten);
         return new BackupResult { Revision = finalResponse.Revision, Bytes = bytesWritten };
     }
 
     /// <summary>Runs an operation on a replicated object, and writes the text that it returns.</summary>
-    public Task RunObjectOperationAsync(OperatorRequest request, Stream destination, CancellationToken cancellationToken) => RunAsync(
+    public Task RunObjectOperationAsync(OperatorRequest request, Stream destination, CancellationToken cancellationToken) => SendRequestAsync(
         request, request.Position is null ? WriteOutcome.NotApplied : WriteOutcome.Unknown, onPage: null, chunk => destination.Write(chunk.Span),
         cancellationToken);
 
-    /// <inheritdoc cref="IClusterAdmin.RunWorkOperationAsync"/>
-    public async Task<WorkResponse> RunWorkOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
+    /// <inheritdoc cref="IClusterAdmin.RunJobOrQueueOperationAsync"/>
+    public async Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
         Task<OperatorResponse> responseTask =
-            JobAndQueueOperations.WriteOperations.Contains(request.Operation)
-                ? WriteAsync(request, cancellationToken)
+            JobAndQueueAdminHandler.WriteOperations.Contains(request.Operation)
+                ? SendWriteRequestAsync(request, cancellationToken)
                 : ReadAsync(request, cancellationToken);
         return JsonSerializer.Deserialize((await responseTask.ConfigureAwait(false)).Work!, WorkJson.Default.WorkResponse)!;
     }
 
     private Task<OperatorResponse> ReadAsync(OperatorRequest request, CancellationToken cancellationToken) =>
-        RunAsync(request, WriteOutcome.NotApplied, onPage: null, onChunk: null, cancellationToken);
+        SendRequestAsync(request, WriteOutcome.NotApplied, onPage: null, onChunk: null, cancellationToken);
 
-    private Task<OperatorResponse> WriteAsync(OperatorRequest request, CancellationToken cancellationToken) =>
-        RunAsync(request, WriteOutcome.Unknown, onPage: null, onChunk: null, cancellationToken);
+    private Task<OperatorResponse> SendWriteRequestAsync(OperatorRequest request, CancellationToken cancellationToken) =>
+        SendRequestAsync(request, WriteOutcome.Unknown, onPage: null, onChunk: null, cancellationToken);
 
-    private Task<OperatorResponse> RunAsync(
+    private Task<OperatorResponse> SendRequestAsync(
         OperatorRequest request, WriteOutcome outcomeIfBroken, Action<OperatorResponse>? onPage, Action<ReadOnlyMemory<byte>>? onChunk,
         CancellationToken cancellationToken)
     {

@@ -10,7 +10,7 @@ internal sealed record MemberStatusRow(string Address)
     public ListedMember? MembershipEntry { get; init; }
 
     /// <summary>Why the member did not respond, or null if it did. After a failure, the status properties below are empty.</summary>
-    public RaftKvException? Failure { get; init; }
+    public RaftKvException? QueryFailure { get; init; }
 
     /// <summary>The member's ID, formatted like <see cref="ListedMember.Name"/>. Empty if it is unknown.</summary>
     public string Id { get => field ?? MembershipEntry?.Name ?? ""; init; }
@@ -33,7 +33,7 @@ internal sealed record MemberStatusRow(string Address)
     public long StoreBytes { get; init; }
 
     /// <summary>The number of entries by which the member trails the leader. Null if no leader responded.</summary>
-    public long? Lag { get; init; }
+    public long? EntriesBehindLeader { get; init; }
 
     /// <summary>Whether the member is ready: it knows the leader and has caught up.</summary>
     public bool IsReady { get; init; }
@@ -42,10 +42,10 @@ internal sealed record MemberStatusRow(string Address)
     public int? FailuresTolerated { get; init; }
 
     /// <summary>The cluster's current problem and what is being done about it, or null if none is reported.</summary>
-    public string? Activity { get; init; }
+    public string? ClusterProblemSummary { get; init; }
 
     /// <summary>The member's errors, such as active alarms.</summary>
     public IReadOnlyList<string> Errors { get; init; } = [];
 
-    public bool IsLeader => Failure is null && LeaderId == Id;
+    public bool IsLeader => QueryFailure is null && LeaderId == Id;
 }

@@ -14,7 +14,7 @@ namespace RaftKv.Cli.Clusters;
 internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials credentials) : IClusterAdmin
 {
     private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan FactsTimeout = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan DiagnosticsTimeout = TimeSpan.FromMinutes(1);
 
     // The server first waits for the snapshots of objects, and for the backup of the latest changes.
     private static readonly TimeSpan EraseTimeout = TimeSpan.FromMinutes(2);
@@ -26,12 +26,12 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     private RaftKvClient ClusterClient => _clusterClient ??= Connect(string.Join(',', endpoints), new RaftKvClientOptions().RequestTimeout);
 
     public async Task<IReadOnlyList<MemberStatusRow>> PollStatusesAsync(CancellationToken cancellationToken) =>
-        await Task.WhenAll(endpoints.Select(url => QueryAsync(url, cancellationToken))).ConfigureAwait(false);
+        await Task.WhenAll(endpoints.Select(url => QueryStatusAsync(url, cancellationToken))).ConfigureAwait(false);
 
     public async Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken)
     {
         IReadOnlyList<MemberStatusRow> polledRows = await PollStatusesAsync(cancellationToken).ConfigureAwait(false);
-        if (polledRows.Where(row => row.Failure is null)
+        if (polledRows.Where(row => row.QueryFailure is null)
             .MaxBy(row => (row.Role != "learner", row.Term, row.IsLeader)) is not { } mostAuthoritativeRow)
             return polledRows;
         IReadOnlyList<ClusterMember> members =
@@ -43,20 +43,21 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         return
         [
             .. statusRows.Select(
-                row => row.Failure is null && leaderAppliedIndex is { } leaderIndex
-                    ? row with { Lag = Math.Max(0, leaderIndex - row.AppliedIndex) }
+                row => row.QueryFailure is null && leaderAppliedIndex is { } leaderIndex
+                    ? row with { EntriesBehindLeader = Math.Max(0, leaderIndex - row.AppliedIndex) }
                     : row),
-            .. polledRows.Where(row => row.Failure is null && statusRows.All(member => member.Id != row.Id)).Select(
+            .. polledRows.Where(row => row.QueryFailure is null && statusRows.All(member => member.Id != row.Id)).Select(
                 row => row with { Role = "no member" }),
         ];
     }
 
     public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken) =>
-        [.. (await ClusterClient.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)];
+        [.. (await ClusterClient.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false))
+            .Select(ToListedMember)];
 
-    public async Task<string> GetFactsAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken)
+    public async Task<string> GetDiagnosticsJsonAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken)
     {
-        await using RaftKvClient client = Connect(member.Address, FactsTimeout);
+        await using RaftKvClient client = Connect(member.Address, DiagnosticsTimeout);
         return await client.Administration.CollectFactsAsync(withHashes, cancellationToken).ConfigureAwait(false);
     }
 
@@ -68,7 +69,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
             case MembershipAction.Add or MembershipAction.AddLearner when change.Member != 0:
                 throw new IOException("Servers generate their member IDs; remove --id.");
             case MembershipAction.Add or MembershipAction.AddLearner:
-                return await AddAsync(PeerUrl(change), change.Action == MembershipAction.AddLearner, cancellationToken).ConfigureAwait(false);
+                return await AddMemberAsync(PeerUrl(change), change.Action == MembershipAction.AddLearner, cancellationToken).ConfigureAwait(false);
             case MembershipAction.Remove when change.Force:
                 throw new IOException("--force is not supported for servers; start them with --strict-reconfig-check=false instead.");
             case MembershipAction.Remove:
@@ -115,12 +116,12 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
 
     public Task CompactAsync(long revision, CancellationToken cancellationToken) => ClusterClient.CompactAsync(revision, cancellationToken).AsTask();
 
-    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken)
+    public async Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken)
     {
         await using RaftKvClient client = Connect(string.Join(',', endpoints), EraseTimeout);
         try
         {
-            return await client.Administration.EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
+            return await client.Administration.StartErasureAsync(isForced, cancellationToken).ConfigureAwait(false);
         }
         catch (RaftKvException refusal) when (refusal.Error == RaftKvError.FormatNotActive)
         {
@@ -137,10 +138,10 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
         ClusterClient.Administration.GetErasureStatusAsync(cancellationToken);
 
-    public async Task<WorkResponse> RunWorkOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
+    public async Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
         await using RaftKvClient client = Connect(string.Join(',', endpoints), new RaftKvClientOptions().RequestTimeout, request.Operation);
-        return await new JobAndQueueOperations(client, TimeProvider.System).RunAsync(request, cancellationToken).ConfigureAwait(false);
+        return await new JobAndQueueAdminHandler(client, TimeProvider.System).RunAsync(request, cancellationToken).ConfigureAwait(false);
     }
 
     public Task<IReadOnlyList<string>> DisarmAlarmsAsync(CancellationToken cancellationToken) =>
@@ -159,7 +160,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
             await _clusterClient.DisposeAsync().ConfigureAwait(false);
     }
 
-    private async Task<(string Id, string Next)> AddAsync(string url, bool isLearner, CancellationToken cancellationToken)
+    private async Task<(string Id, string Next)> AddMemberAsync(string url, bool isLearner, CancellationToken cancellationToken)
     {
         // List the members first. After the change, an etcd cluster may have no quorum until the new member runs.
         IReadOnlyList<ClusterMember> existingMembers = await ClusterClient.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
@@ -173,16 +174,16 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     private async Task<MemberStatusRow> FindMemberStatusAsync(
         ClusterMember member, IReadOnlyList<MemberStatusRow> polledRows, CancellationToken cancellationToken)
     {
-        ListedMember listedMember = Describe(member);
+        ListedMember listedMember = ToListedMember(member);
         // If any given endpoint uses TLS, never send the password over a connection without TLS.
         bool needsTls = endpoints.Any(IsSecure);
         MemberStatusRow? row = polledRows.FirstOrDefault(row => row.Id == listedMember.Name);
         foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
         {
-            if (row is { Failure: null })
+            if (row is { QueryFailure: null })
                 break;
-            row = polledRows.FirstOrDefault(row => row.Address == url) ?? await QueryAsync(url, cancellationToken).ConfigureAwait(false);
-            if (row.Failure is null && row.Id != listedMember.Name)
+            row = polledRows.FirstOrDefault(row => row.Address == url) ?? await QueryStatusAsync(url, cancellationToken).ConfigureAwait(false);
+            if (row.QueryFailure is null && row.Id != listedMember.Name)
             {
                 row = UnreachableRow(
                     url, $"Member {row.Id} responds at the URL that this member advertises; add this member's own URL to --endpoints.");
@@ -193,10 +194,10 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         return row with { MembershipEntry = listedMember };
     }
 
-    private async Task<MemberStatusRow> QueryAsync(string url, CancellationToken cancellationToken)
+    private async Task<MemberStatusRow> QueryStatusAsync(string url, CancellationToken cancellationToken)
     {
         EndPointStatus status = (await ClientFor(url).Administration.GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false))[0];
-        return status.Failure is not null ? new MemberStatusRow(url) { Failure = status.Failure } : new MemberStatusRow(url)
+        return status.Failure is not null ? new MemberStatusRow(url) { QueryFailure = status.Failure } : new MemberStatusRow(url)
         {
             Id = FormatId(status.MemberId),
             ClusterId = FormatId(status.ClusterId),
@@ -220,8 +221,8 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     private RaftKvClient Connect(string urls, TimeSpan timeout, string? command = null) => new(new RaftKvClientOptions
     {
         // Monitoring polls the status of jobs and queues, and its reads would flood the audit trail.
-        OperatorAccount = AuditTrail.IsStatusQuery(command) ? null : AuditEntry.ProcessOsAccount,
-        OperatorCommand = command,
+        OperatorOsAccount = AuditTrail.IsStatusQuery(command) ? null : AuditEntry.ProcessOsAccount,
+        CommandNameForAudit = command,
         EndPoints = urls,
         TrustedCaFile = credentials.TrustedRootsFile,
         CertificateFile = credentials.CertificateFile,
@@ -233,9 +234,9 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     });
 
     private static MemberStatusRow UnreachableRow(string url, string reason) =>
-        new(url) { Failure = new RaftKvException(reason, WriteOutcome.NotApplied) };
+        new(url) { QueryFailure = new RaftKvException(reason, WriteOutcome.NotApplied) };
 
-    private static ListedMember Describe(ClusterMember member) => ListedMember.Of(
+    private static ListedMember ToListedMember(ClusterMember member) => ListedMember.Of(
         new MemberEntry
         {
             Member = unchecked((long)member.Id),

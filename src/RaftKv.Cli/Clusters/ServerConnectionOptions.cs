@@ -25,7 +25,7 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
     private readonly Option<string?> _userOption = new("--user") { Description = "servers: the user and password, as name:password" };
 
     /// <summary>Returns the value of an option's environment variable, such as RAFTKV_ENDPOINTS for --endpoints, or null if it is not set.</summary>
-    public string? ReadVariableFor(Option option) =>
+    public string? ReadEnvironmentVariableFor(Option option) =>
         environmentVariables[$"RAFTKV_{option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant()}"] is string { Length: > 0 } value
             ? value
             : null;
@@ -41,12 +41,12 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
 
     public EtcdCredentials ReadCredentials(ParseResult parsed)
     {
-        string[] userAndPassword = (ReadOption(parsed, _userOption) ?? "").Split(':', 2);
+        string[] userAndPassword = (ReadOptionOrEnvironment(parsed, _userOption) ?? "").Split(':', 2);
         return new EtcdCredentials
         {
-            TrustedRootsFile = ReadOption(parsed, _caFileOption),
-            CertificateFile = ReadOption(parsed, _certificateOption),
-            KeyFile = ReadOption(parsed, _keyOption),
+            TrustedRootsFile = ReadOptionOrEnvironment(parsed, _caFileOption),
+            CertificateFile = ReadOptionOrEnvironment(parsed, _certificateOption),
+            KeyFile = ReadOptionOrEnvironment(parsed, _keyOption),
             User = userAndPassword[0].Length > 0 ? userAndPassword[0] : null,
             Password = userAndPassword.Length > 1 ? userAndPassword[1] : "",
         };
@@ -58,7 +58,7 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
         string scheme = ReadCredentials(parsed) is { TrustedRootsFile: null, CertificateFile: null } ? "http" : "https";
         string[] urls =
         [
-            .. (ReadOption(parsed, _endpointsOption) ?? DefaultEndpoint).Split(
+            .. (ReadOptionOrEnvironment(parsed, _endpointsOption) ?? DefaultEndpoint).Split(
                 ',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
                 .Select(endpoint => endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{scheme}://{endpoint}"),
         ];
@@ -70,12 +70,13 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
     }
 
     /// <summary>Connects to each given endpoint.</summary>
-    public IReadOnlyList<EtcdConnection> Connect(ParseResult parsed) =>
+    public IReadOnlyList<EtcdConnection> ConnectToEachEndpoint(ParseResult parsed) =>
         [.. ReadUrls(parsed).Select(url => new EtcdConnection(url, ReadCredentials(parsed)))];
 
     /// <summary>Connects to the given endpoint. Fails if there are several.</summary>
-    public EtcdConnection ConnectToOne(ParseResult parsed) =>
+    public EtcdConnection ConnectToSingleEndpoint(ParseResult parsed) =>
         ReadUrls(parsed) is [var url] ? new EtcdConnection(url, ReadCredentials(parsed)) : throw new IOException(SingleEndpointMessage);
 
-    private string? ReadOption(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? ReadVariableFor(option);
+    private string? ReadOptionOrEnvironment(ParseResult parsed, Option<string?> option) =>
+        parsed.GetValue(option) ?? ReadEnvironmentVariableFor(option);
 }

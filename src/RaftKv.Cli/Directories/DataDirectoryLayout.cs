@@ -14,7 +14,7 @@ internal static class DataDirectoryLayout
     public const string IdentityFileName = "raftkv-member.json";
 
     /// <summary>The target of the link at the store's old location.</summary>
-    public static readonly string StoreLinkTarget = Path.Combine(EtcdDirectory.MemberFolder, StoreFolderName);
+    public static readonly string RelativeStorePath = Path.Combine(EtcdDirectory.MemberFolder, StoreFolderName);
 
     /// <summary>The folder that holds the member's whole state.</summary>
     public static string MemberPath(string dataDirectory) => Path.Combine(dataDirectory, EtcdDirectory.MemberFolder);
@@ -23,11 +23,11 @@ internal static class DataDirectoryLayout
     public static string StorePath(string dataDirectory) => FindLegacyStorePath(dataDirectory) ?? StandardStorePath(dataDirectory);
 
     /// <summary>The store's directory inside <c>member</c>.</summary>
-    public static string StandardStorePath(string dataDirectory) => Path.Combine(dataDirectory, StoreLinkTarget);
+    public static string StandardStorePath(string dataDirectory) => Path.Combine(dataDirectory, RelativeStorePath);
 
     /// <summary>The store's directory if it is next to <c>member</c>, otherwise null.</summary>
     public static string? FindLegacyStorePath(string dataDirectory) =>
-        new DirectoryInfo(Path.Combine(dataDirectory, StoreFolderName)) is { Exists: true } store && store.LinkTarget != StoreLinkTarget
+        new DirectoryInfo(Path.Combine(dataDirectory, StoreFolderName)) is { Exists: true } store && store.LinkTarget != RelativeStorePath
             ? Path.Combine(dataDirectory, StoreFolderName)
             : null;
 
@@ -45,7 +45,7 @@ internal static class DataDirectoryLayout
     public static string EtcdDatabasePath(string dataDirectory) => Path.Combine(MemberPath(dataDirectory), "snap", "db");
 
     /// <summary>Whether the directory holds a member's identity, or etcd files to take over.</summary>
-    public static bool ContainsMember(string dataDirectory) => File.Exists(IdentityPath(dataDirectory)) || EtcdDirectory.Exists(dataDirectory);
+    public static bool ContainsMemberData(string dataDirectory) => File.Exists(IdentityPath(dataDirectory)) || EtcdDirectory.Exists(dataDirectory);
 
     /// <summary>Whether a directory is itself a store, as an application's data directory is.</summary>
     public static bool IsStore(string directory) => File.Exists(Path.Combine(directory, "identity"));

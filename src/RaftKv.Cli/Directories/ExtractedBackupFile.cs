@@ -37,7 +37,7 @@ internal sealed class ExtractedBackupFile : IDisposable
         if (!File.Exists(path))
             return null;
         BackupFileName? name = BackupFileName.Parse(System.IO.Path.GetFileName(path));
-        if (name is { IsFull: false })
+        if (name is { IsFullBackup: false })
         {
             throw new IOException(
                 $"{displayName} holds only changes, so it is not a full backup. Specify a .full file, or verify the whole backup chain "
@@ -46,9 +46,9 @@ internal sealed class ExtractedBackupFile : IDisposable
         using FileStream file = File.OpenRead(path);
         try
         {
-            return name is null ? Decrypt(file, displayName, keys, allowPartial) : Copy(allowPartial, copy =>
+            return name is null ? Decrypt(file, displayName, keys, allowPartial) : ExtractToTemporaryFile(allowPartial, copy =>
             {
-                foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.Read(name, file, keys))
+                foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(name, file, keys))
                     copy.Write(piece.Span);
             });
         }
@@ -66,14 +66,14 @@ internal sealed class ExtractedBackupFile : IDisposable
     {
         using DecryptingStream content = new(file, EncryptedBackupFormat.StandaloneBackupName, keys, displayName);
         if (content.KeyId != 0)
-            return Copy(allowPartial, content.CopyTo);
+            return ExtractToTemporaryFile(allowPartial, content.CopyTo);
         Span<byte> leadingBytes = stackalloc byte[UnencryptedChainMagic.Length];
         return leadingBytes[..content.ReadAtLeast(leadingBytes, leadingBytes.Length, throwOnEndOfStream: false)].SequenceEqual(UnencryptedChainMagic)
             ? throw new IOException($"{displayName} was renamed. {OriginalNameHint}")
             : null;
     }
 
-    private static ExtractedBackupFile Copy(bool allowPartial, Action<Stream> writeContent)
+    private static ExtractedBackupFile ExtractToTemporaryFile(bool allowPartial, Action<Stream> writeContent)
     {
         ExtractedBackupFile copy = new();
         try
@@ -84,7 +84,7 @@ internal sealed class ExtractedBackupFile : IDisposable
         }
         catch (Exception e)
         {
-            if (allowPartial && e is InvalidDataException && StoreBackupFile.IsStoreBackup(copy.Path))
+            if (allowPartial && e is InvalidDataException && BackupFileDirectoryAdapter.IsStoreBackup(copy.Path))
             {
                 copy.DamageReason = e.Message;
                 return copy;

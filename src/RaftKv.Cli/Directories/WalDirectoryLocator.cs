@@ -25,7 +25,7 @@ internal static class WalDirectoryLocator
             : Path.Combine(walDirectory, DataDirectoryLayout.StoreFolderName);
 
     /// <summary>Returns the log directory for a starting server, or null to keep the log in the store.</summary>
-    public static string? ResolveWalPath(string dataDirectory, string? walDirectory)
+    public static string? ResolveForStartingServer(string dataDirectory, string? walDirectory)
     {
         string defaultWalPath = Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), "wal");
         bool isLogInStore = Directory.Exists(defaultWalPath) && Directory.EnumerateFiles(defaultWalPath, "*.wal").Any();
@@ -36,18 +36,18 @@ internal static class WalDirectoryLocator
     /// <param name="storePath">The store's directory.</param>
     /// <param name="logPath">A server's <c>--wal-dir</c> or an application's log directory. Null for the location that the member last used.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
-    public static string? Find(string storePath, string? logPath) => ClusterRecovery.FindLogDirectory(
+    public static string? FindForStoppedMember(string storePath, string? logPath) => ClusterRecovery.FindLogDirectory(
         storePath, logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && Directory.Exists(folder)
             ? folder
             : logPath);
 
     /// <summary>Moves the log of a superseded store aside, so that the new store can use the folder.</summary>
     /// <returns>The <c>--wal-dir</c> to use for serving the superseded store.</returns>
-    public static string ArchiveLog(string folder, string name)
+    public static string ArchiveSupersededLog(string folder, string name)
     {
         string archivePath = Path.Combine(Path.GetDirectoryName(folder)!, RollbackCopyFinder.SupersededFolderName, name);
         OwnerOnlyFiles.CreateDirectory(archivePath);
-        OwnerOnlyFiles.Move(folder, Path.Combine(archivePath, DataDirectoryLayout.StoreFolderName));
+        OwnerOnlyFiles.MoveDurably(folder, Path.Combine(archivePath, DataDirectoryLayout.StoreFolderName));
         return archivePath;
     }
 }

@@ -12,14 +12,14 @@ internal static class BenchCommand
 {
     private const string KeyPrefix = "raftkv-bench/";
 
-    public static Command Create(ToolOutput output, ServerConnectionOptions server)
+    public static Command Create(CommandOutputWriter output, ServerConnectionOptions server)
     {
         Argument<string> kindArgument = new("kind") { Description = "put or get" };
         kindArgument.AcceptOnlyFromAmong("put", "get");
         Option<int> clientsOption = new("--clients") { Description = "the number of concurrent requests", DefaultValueFactory = _ => 100 };
         Option<int> totalOption = new("--total") { Description = "the total number of requests", DefaultValueFactory = _ => 10_000 };
         Option<int> valueSizeOption = new("--val-size") { Description = "the value size, in bytes", DefaultValueFactory = _ => 256 };
-        Option<string> formatOption = ToolOutput.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.FormatOption();
         Command command = new("bench", $"benchmark a running cluster; puts use keys under {KeyPrefix}")
         {
             kindArgument,
@@ -31,7 +31,7 @@ internal static class BenchCommand
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            IReadOnlyList<EtcdConnection> members = server.Connect(parsed);
+            IReadOnlyList<EtcdConnection> members = server.ConnectToEachEndpoint(parsed);
             byte[] value = new byte[Math.Max(0, parsed.GetValue(valueSizeOption))];
             bool isPut = parsed.GetValue(kindArgument) == "put";
             int count = Math.Max(1, parsed.GetValue(totalOption));
@@ -58,13 +58,13 @@ internal static class BenchCommand
             output.Write(parsed.GetValue(formatOption)!, new JsonObject
             {
                 ["requests/s"] = Math.Round(count / elapsed.TotalSeconds),
-                ["median ms"] = Milliseconds(latencies[count / 2]),
-                ["99 % ms"] = Milliseconds(latencies[count * 99L / 100]),
-                ["slowest ms"] = Milliseconds(latencies[^1]),
+                ["median ms"] = ToRoundedMilliseconds(latencies[count / 2]),
+                ["99 % ms"] = ToRoundedMilliseconds(latencies[count * 99L / 100]),
+                ["slowest ms"] = ToRoundedMilliseconds(latencies[^1]),
             });
         });
         return command;
     }
 
-    private static double Milliseconds(TimeSpan time) => Math.Round(time.TotalMilliseconds, 2);
+    private static double ToRoundedMilliseconds(TimeSpan time) => Math.Round(time.TotalMilliseconds, 2);
 }

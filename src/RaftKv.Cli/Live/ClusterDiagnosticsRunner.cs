@@ -6,7 +6,7 @@ using RaftKv.Diagnostics;
 namespace RaftKv.Cli.Live;
 
 /// <summary>Diagnoses a running cluster. It checks up to three times, so that transient problems are not reported.</summary>
-internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, ToolOutput output)
+internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, CommandOutputWriter output)
 {
     private const int AttemptsMax = 3;
 
@@ -17,10 +17,10 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, ToolOutput
         bool withHashes, CancellationToken cancellationToken)
     {
         IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
-        if (members.All(member => member.Failure is not null))
-            throw MemberErrorAggregator.Combine(members.Select(member => member.Failure!));
+        if (members.All(member => member.QueryFailure is not null))
+            throw MemberErrorAggregator.Combine(members.Select(member => member.QueryFailure!));
         MemberStatusRow[] reachableMembers =
-            [.. members.Where(member => member.Failure is null).OrderByDescending(member => (member.IsLeader, member.Term))];
+            [.. members.Where(member => member.QueryFailure is null).OrderByDescending(member => (member.IsLeader, member.Term))];
         ClusterFacts? previousFacts = null;
         ClusterFacts? factsWithHashes = null;
         for (int attempt = 1; ; attempt++)
@@ -32,12 +32,12 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, ToolOutput
             if (withHashes)
                 factsWithHashes = facts;
             if (attempt == AttemptsMax
-                || (!findings.Any(finding => TransientChecks.Contains(finding.Check)) && ClusterDiagnoser.IsConclusive(facts, previousFacts)))
+                || (!findings.Any(finding => TransientChecks.Contains(finding.Check)) && ClusterDiagnoser.CanConfirmHealthy(facts, previousFacts)))
                 return (facts, findings, factsWithHashes);
             // Hash again only if there was a finding about the hashes.
             withHashes &= findings.Any(finding => finding.Check == CheckNames.Hash);
             previousFacts = previousFacts?.FindLeader() is null ? facts : previousFacts;
-            output.ShowWaiting("checking again, to rule out temporary problems");
+            output.ShowWaitReason("checking again, to rule out temporary problems");
             await Task.Delay(ClusterDiagnoser.LagSampleInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -52,7 +52,8 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, ToolOutput
         {
             try
             {
-                string json = await cluster.GetFactsAsync(member, withHashes && mergedFacts is null, cancellationToken).ConfigureAwait(false);
+                string json = await cluster.GetDiagnosticsJsonAsync(
+                    member, withHashes && mergedFacts is null, cancellationToken).ConfigureAwait(false);
                 ClusterFacts reportedFacts = Parse(member, json);
                 mergedFacts ??= reportedFacts;
                 IEnumerable<MemberFacts> listedMemberFacts = reportedFacts.Answers.Where(

@@ -15,11 +15,11 @@ internal static class DoctorCommand
     private const int WarningExitCode = 3;
     private const int CriticalExitCode = 4;
 
-    public static Command Create(ToolOutput output, ClusterConnectionOptions options)
+    public static Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Option<bool> skipHashesOption = new("--skip-hashes") { Description = "skip the hash comparison, which reads each member's whole store" };
         Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipHashesOption };
-        return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndExitCodeAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes) =
                 await new ClusterDiagnosticsRunner(cluster, output).RunAsync(
@@ -27,7 +27,7 @@ internal static class DoctorCommand
             (IReadOnlyList<Finding> jobAndQueueFindings, string? jobAndQueueError) = await CheckJobsAndQueuesAsync(cluster, facts, cancellationToken)
                 .ConfigureAwait(false);
             findings = [.. findings, .. jobAndQueueFindings];
-            output.Report(format, Describe(facts, findings, factsWithHashes, jobAndQueueError), FormatReport(
+            output.WriteJsonOrLines(format, ToJsonReport(facts, findings, factsWithHashes, jobAndQueueError), FormatReport(
                 facts, findings, factsWithHashes, jobAndQueueError));
             return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? CriticalExitCode : WarningExitCode;
         });
@@ -41,7 +41,7 @@ internal static class DoctorCommand
             return ([], "The cluster has no leader.");
         try
         {
-            return ((await cluster.RunWorkOperationAsync(new(JobAndQueueOperations.WorkStatus), cancellationToken).ConfigureAwait(false))
+            return ((await cluster.RunJobOrQueueOperationAsync(new(JobAndQueueAdminHandler.WorkStatus), cancellationToken).ConfigureAwait(false))
                 .Findings!, null);
         }
         catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
@@ -50,7 +50,7 @@ internal static class DoctorCommand
         }
     }
 
-    private static JsonObject Describe(
+    private static JsonObject ToJsonReport(
         ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes, string? jobAndQueueError) => new()
     {
         ["cluster"] = facts.Cluster,
@@ -59,9 +59,10 @@ internal static class DoctorCommand
         ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
         ["notExamined"] = ToJsonArray(UnreachableMembers(facts)),
         ["workNotExamined"] = jobAndQueueError,
-        ["hashed"] = ToJsonArray(HashedMembers(factsWithHashes)),
+        ["hashed"] = ToJsonArray(MembersWithHashes(factsWithHashes)),
         ["notCompared"] = new JsonArray(
-            [.. UncomparedMembers(factsWithHashes, facts).Select(entry => new JsonObject { ["member"] = entry.Member, ["reason"] = entry.Reason })]),
+            [.. MembersWithoutHashComparison(factsWithHashes, facts).Select(
+                entry => new JsonObject { ["member"] = entry.Member, ["reason"] = entry.Reason })]),
         ["zones"] = new JsonArray(
         [
             .. facts.Members.Select(member =>
@@ -90,10 +91,10 @@ internal static class DoctorCommand
         yield return $"Cluster {facts.Cluster} has {FormatCount(facts.Members.Count, "member")}{faultToleranceText}.";
         if (UnreachableMembers(facts) is { Length: > 0 } unreachableNames)
             yield return $"Not examined (no response): {FormatMembers(unreachableNames)}.";
-        yield return HashedMembers(factsWithHashes) is { Length: > 0 } names
+        yield return MembersWithHashes(factsWithHashes) is { Length: > 0 } names
             ? $"Hashed: {FormatMembers(names)}."
             : "No hashes: they were skipped, or none was ready in time.";
-        foreach ((string member, string reason) in UncomparedMembers(factsWithHashes, facts))
+        foreach ((string member, string reason) in MembersWithoutHashComparison(factsWithHashes, facts))
             yield return $"Member {member} was not compared: {reason}.";
         yield return facts.FindBackup() switch
         {
@@ -111,10 +112,11 @@ internal static class DoctorCommand
             yield return "\nNo findings.";
     }
 
-    private static string[] HashedMembers(ClusterFacts? facts) =>
+    private static string[] MembersWithHashes(ClusterFacts? facts) =>
         facts is null ? [] : [.. facts.Answers.Where(response => response.Hash is not null).Select(response => facts.NameOf(response.Id))];
 
-    private static IEnumerable<(string Member, string Reason)> UncomparedMembers(ClusterFacts? factsWithHashes, ClusterFacts latestFacts) =>
+    private static IEnumerable<(string Member, string Reason)> MembersWithoutHashComparison(
+        ClusterFacts? factsWithHashes, ClusterFacts latestFacts) =>
         factsWithHashes is null ? [] : HashCheckCoverage.ListUncomparedMembers(factsWithHashes, latestFacts);
 
     private static string[] UnreachableMembers(ClusterFacts facts) =>

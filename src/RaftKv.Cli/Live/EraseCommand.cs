@@ -10,14 +10,15 @@ namespace RaftKv.Cli.Live;
 /// <summary><c>raftkv erase</c>: removes deleted and overwritten data from the files of all members.</summary>
 internal static class EraseCommand
 {
-    private const string Warning = "All history will be lost, watches that are behind will fail, and files that members have set aside as damaged "
+    private const string ConfirmationWarning =
+        "All history will be lost, watches that are behind will fail, and files that members have set aside as damaged "
         + "will be deleted. Backups are not deleted.";
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
-    public static Command Create(ToolOutput output, ClusterConnectionOptions options)
+    public static Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Option<bool> yesOption = ToolOutput.YesOption();
+        Option<bool> yesOption = CommandOutputWriter.YesOption();
         Option<bool> statusOption = new("--status") { Description = "show the progress of the last erasure, and start none" };
         Option<int> waitOption = new("--wait")
         {
@@ -37,32 +38,33 @@ internal static class EraseCommand
             forceOption,
             dismissOption,
         };
-        return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndExitCodeAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             int seconds = parsed.GetValue(waitOption) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
             JsonObject status = await ((parsed.GetValue(statusOption), parsed.GetValue(forceOption), parsed.GetValue(dismissOption)) switch
             {
                 (true, false, null) => ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)),
-                (false, false, { } members) => DismissAsync(output, cluster, parsed.GetValue(yesOption), members, cancellationToken),
+                (false, false, { } members) => DismissFormerMembersAsync(output, cluster, parsed.GetValue(yesOption), members, cancellationToken),
                 (false, var isForced, null) =>
                     EraseAsync(output, cluster, parsed.GetValue(yesOption), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
                 _ => throw new IOException("Give only one of --status, --force and --dismiss."),
             }).ConfigureAwait(false);
-            output.Report(format, status, (string)status[ErasureStatusJsonWriter.SummaryProperty]!);
+            output.WriteJsonOrLines(format, status, (string)status[ErasureStatusJsonWriter.SummaryProperty]!);
             return (bool)status[ErasureStatusJsonWriter.CompleteProperty]! ? 0 : 1;
         });
     }
 
     private static async Task<JsonObject> EraseAsync(
-        ToolOutput output, IClusterAdmin cluster, bool confirmed, bool isForced, TimeSpan timeout, CancellationToken cancellationToken)
+        CommandOutputWriter output, IClusterAdmin cluster, bool confirmed, bool isForced, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        output.Confirm(confirmed, isForced ? $"{Warning} Revisions that are not backed up yet can never be restored." : Warning);
-        JsonObject status = await ParseStatusAsync(cluster.EraseAsync(isForced, cancellationToken)).ConfigureAwait(false);
+        output.RequireConfirmation(
+            confirmed, isForced ? $"{ConfirmationWarning} Revisions that are not backed up yet can never be restored." : ConfirmationWarning);
+        JsonObject status = await ParseStatusAsync(cluster.StartErasureAsync(isForced, cancellationToken)).ConfigureAwait(false);
         TimeProvider time = TimeProvider.System;
         for (long startedAt = time.GetTimestamp(); (bool)status[ErasureStatusJsonWriter.RunningProperty]!
             && time.GetElapsedTime(startedAt) < timeout;)
         {
-            output.ShowWaiting((string?)status[ErasureStatusJsonWriter.PendingProperty] ?? "the members are erasing their files");
+            output.ShowWaitReason((string?)status[ErasureStatusJsonWriter.PendingProperty] ?? "the members are erasing their files");
             await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
             try
             {
@@ -76,8 +78,8 @@ internal static class EraseCommand
         return status;
     }
 
-    private static async Task<JsonObject> DismissAsync(
-        ToolOutput output, IClusterAdmin cluster, bool confirmed, string members, CancellationToken cancellationToken)
+    private static async Task<JsonObject> DismissFormerMembersAsync(
+        CommandOutputWriter output, IClusterAdmin cluster, bool confirmed, string members, CancellationToken cancellationToken)
     {
         JsonObject status = await ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
         string[] formerMemberIds =
@@ -88,7 +90,7 @@ internal static class EraseCommand
                 $"'{unknownId}' is not the ID of a member that has left. Run raftkv erase --status to list the members that have left.");
         if (chosenIds.Length == 0)
             return status;
-        output.Confirm(
+        output.RequireConfirmation(
             confirmed, $"Erasures will count as complete without these members, so destroy their files first: {string.Join(", ", chosenIds)}.");
         long[] ids = Array.ConvertAll(chosenIds, static id => long.Parse(id, CultureInfo.InvariantCulture));
         return await ParseStatusAsync(cluster.DismissFormerMembersAsync(ids, cancellationToken)).ConfigureAwait(false);

@@ -14,41 +14,42 @@ internal static class JobCommands
 {
     private static readonly string[] Columns = ["name", "status", "schedule", "replicas", "replica", "age", "lastRun", "nextRun", "error"];
 
-    private static readonly JobOrQueueCommand[] ControlCommands =
+    private static readonly JobOrQueueControlCommand[] ControlCommands =
     [
-        new("pause", JobAndQueueOperations.JobPause, "start no further runs"),
-        new("resume", JobAndQueueOperations.JobResume, "end a pause"),
-        new("run", JobAndQueueOperations.JobRun, "request an extra run, or retry a failing run now"),
-        new("cancel", JobAndQueueOperations.JobCancel, "cancel the current run, which then starts again",
+        new("pause", JobAndQueueAdminHandler.JobPause, "start no further runs"),
+        new("resume", JobAndQueueAdminHandler.JobResume, "end a pause"),
+        new("run", JobAndQueueAdminHandler.JobRun, "request an extra run, or retry a failing run now"),
+        new("cancel", JobAndQueueAdminHandler.JobCancel, "cancel the current run, which then starts again",
             "The run starts again, so its effects outside the store may be repeated."),
-        new("remove", JobAndQueueOperations.JobRemove, "delete the state of a job that no replica registers",
+        new("remove", JobAndQueueAdminHandler.JobRemove, "delete the state of a job that no replica registers",
             "The job's progress is deleted. If it is registered again, it does not make up for missed runs."),
     ];
 
-    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> createOptions)
+    public static Command Create(CommandOutputWriter output, Func<ClusterConnectionOptions> createOptions)
     {
         Command command = new("jobs", "list, pause, run and cancel scheduled jobs") { CreateListCommand(output, createOptions()) };
-        foreach (JobOrQueueCommand change in ControlCommands)
+        foreach (JobOrQueueControlCommand change in ControlCommands)
             command.Add(change.Create(output, createOptions()));
         return command;
     }
 
-    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options) => options.Bind(
+    private static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options) => options.AddOptionsAndAction(
         new Command("list", "show every job, with the replica and the age of its current run"),
         async (cluster, _, format, cancellationToken) =>
         {
-            JobList list = (await cluster.RunWorkOperationAsync(new(JobAndQueueOperations.JobStatus), cancellationToken).ConfigureAwait(false)).Jobs!;
+            JobList list =
+                (await cluster.RunJobOrQueueOperationAsync(new(JobAndQueueAdminHandler.JobStatus), cancellationToken).ConfigureAwait(false)).Jobs!;
             if (format == "json" || list.Jobs.Count == 0)
             {
-                output.Report(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.JobList)!.AsObject(), "No job is registered.");
+                output.WriteJsonOrLines(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.JobList)!.AsObject(), "No job is registered.");
                 return;
             }
-            output.WriteTable([.. list.Jobs.Select(Describe)], Columns);
+            output.WriteTable([.. list.Jobs.Select(ToTableRow)], Columns);
             if (list.HasMore)
-                output.WriteLine("More jobs are not listed.");
+                output.WriteEscapedLine("More jobs are not listed.");
         });
 
-    private static JsonObject Describe(JobStatus job) => new()
+    private static JsonObject ToTableRow(JobStatus job) => new()
     {
         ["name"] = job.Name,
         ["status"] = job switch

@@ -17,7 +17,7 @@ internal static class KeyCommands
 
     public static IReadOnlyList<string> CommandNames { get; } = ["get", "list", "put", "delete"];
 
-    public static Command CreateGetCommand(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateGetCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         (Argument<string> key, Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (KeyArgument(), HexOption(), RevisionOption(), SerializableOption());
@@ -30,7 +30,7 @@ internal static class KeyCommands
             serializableOption,
             hexOption,
         };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
             RangeOptions readOptions = new() { Revision = parsed.GetValue(revisionOption), Serializable = parsed.GetValue(serializableOption) };
@@ -40,18 +40,18 @@ internal static class KeyCommands
             if (parsed.GetValue(file) is { } path)
             {
                 await AtomicFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
-                output.Report(format, KeyTextConverter.ToJson(foundPair, hasValue: false), $"Wrote {value.Length} bytes to {path}");
+                output.WriteJsonOrLines(format, KeyTextConverter.ToJson(foundPair, hasValue: false), $"Wrote {value.Length} bytes to {path}");
             }
             else if (format == "json")
                 output.Write(format, KeyTextConverter.ToJson(foundPair, hasValue: true));
             else if (output.IsTerminal)
-                output.WriteLine(TerminalEscaper.Escape(value.Span, keepsLineBreaks: true));
+                output.WriteEscapedLine(TerminalEscaper.Escape(value.Span, keepsLineBreaks: true));
             else
                 output.WriteRawLine(Utf8.IsValid(value.Span) ? foundPair.ValueText : throw new IOException(NotTextMessage));
         });
     }
 
-    public static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         (Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (HexOption(), RevisionOption(), SerializableOption());
@@ -67,7 +67,7 @@ internal static class KeyCommands
             serializableOption,
             hexOption,
         };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (bool includeValues, bool usesHex, bool isJson, bool isFirst) =
                 (parsed.GetValue(valuesOption), parsed.GetValue(hexOption), format == "json", true);
@@ -83,25 +83,26 @@ internal static class KeyCommands
             void PrintPair(KeyValue pair)
             {
                 if (isJson)
-                    output.Write((isFirst ? "{\"keys\":[" : ",") + ToolOutput.FormatJson(KeyTextConverter.ToJson(pair, includeValues)));
+                    output.Write((isFirst ? "{\"keys\":[" : ",") + CommandOutputWriter.FormatJson(KeyTextConverter.ToJson(pair, includeValues)));
                 else
-                    output.WriteLine(FormatKey(pair.Key.Span, usesHex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
+                    output.WriteEscapedLine(
+                        FormatKey(pair.Key.Span, usesHex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
                 isFirst = false;
             }
             KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefix)!, usesHex));
             await cluster.ReadAsync(range, readOptions, PrintPair, cancellationToken).ConfigureAwait(false);
             if (isJson)
-                output.WriteLine(isFirst ? "{\"keys\":[]}" : "]}");
+                output.WriteEscapedLine(isFirst ? "{\"keys\":[]}" : "]}");
         });
     }
 
-    public static Command CreatePutCommand(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreatePutCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         (Argument<string> key, Option<bool> hexOption) = (KeyArgument(), HexOption());
         Argument<string?> text = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
         Option<string?> file = new("--file") { Description = "a file with the raw value" };
         Command command = new("put", "store a value under a key") { key, text, file, hexOption };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] value = (parsed.GetValue(text), parsed.GetValue(file)) switch
             {
@@ -111,16 +112,16 @@ internal static class KeyCommands
             };
             byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
             long revision = (await cluster.PutAsync(keyBytes, value, cancellationToken).ConfigureAwait(false)).Revision;
-            output.Report(format, new JsonObject { ["revision"] = revision }, $"Put at revision {revision}.");
+            output.WriteJsonOrLines(format, new JsonObject { ["revision"] = revision }, $"Put at revision {revision}.");
         });
     }
 
-    public static Command CreateDeleteCommand(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateDeleteCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> hexOption, Option<bool> yesOption) = (KeyArgument(), HexOption(), ToolOutput.YesOption());
+        (Argument<string> key, Option<bool> hexOption, Option<bool> yesOption) = (KeyArgument(), HexOption(), CommandOutputWriter.YesOption());
         Option<bool> prefixOption = new("--prefix") { Description = "delete all keys with this prefix" };
         Command command = new("delete", "delete a key, or all keys with a prefix") { key, prefixOption, yesOption, hexOption };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
             // An unset variable in a script must not delete all keys.
@@ -131,11 +132,12 @@ internal static class KeyCommands
             {
                 long count = await cluster.CountAsync(range, cancellationToken).ConfigureAwait(false);
                 string matchText = range.IsSingle ? "named" : "beginning with";
-                output.Confirm(confirmed: false, $"This deletes {FormatKeyCount(count)} {matchText} '{TerminalEscaper.Escape(keyBytes)}'.");
+                output.RequireConfirmation(
+                    confirmed: false, $"This deletes {FormatKeyCount(count)} {matchText} '{TerminalEscaper.Escape(keyBytes)}'.");
             }
             DeleteResult result = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
             JsonObject resultJson = new() { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
-            output.Report(format, resultJson, $"Deleted {FormatKeyCount(result.Deleted)} at revision {result.Revision}.");
+            output.WriteJsonOrLines(format, resultJson, $"Deleted {FormatKeyCount(result.Deleted)} at revision {result.Revision}.");
         });
     }
 

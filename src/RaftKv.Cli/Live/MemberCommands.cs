@@ -10,7 +10,7 @@ namespace RaftKv.Cli.Live;
 /// <summary><c>raftkv member</c> and <c>raftkv move-leader</c>: manage the members and the leadership of a running cluster.</summary>
 internal static class MemberCommands
 {
-    public static Command Create(ToolOutput output, ClusterConnectionOptions options) => new(
+    public static Command Create(CommandOutputWriter output, ClusterConnectionOptions options) => new(
         "member", "list and change the members of a running cluster")
     {
         CreateListCommand(output, options),
@@ -23,20 +23,20 @@ internal static class MemberCommands
         CreateMoveCommand(output, options),
     };
 
-    public static Command CreateMoveLeaderCommand(ToolOutput output, ClusterConnectionOptions options)
+    public static Command CreateMoveLeaderCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Argument<string> memberArg = MemberArgument();
         Command command = new("move-leader", "transfer leadership to another voter") { memberArg };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             await cluster.MoveLeaderAsync(member, cancellationToken).ConfigureAwait(false);
-            output.Report(format, Describe(member), $"Member {member} leads.");
+            output.WriteJsonOrLines(format, Describe(member), $"Member {member} leads.");
         });
     }
 
-    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options) =>
-        options.Bind(new Command("list", "list the members; works without a quorum"), async (cluster, _, format, cancellationToken) =>
+    private static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options) =>
+        options.AddOptionsAndAction(new Command("list", "list the members; works without a quorum"), async (cluster, _, format, cancellationToken) =>
         {
             IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
             JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(Describe)];
@@ -46,12 +46,12 @@ internal static class MemberCommands
                 output.WriteTable(rows, ["address", "kind", "id", "name", "zone"]);
         });
 
-    private static Command CreateAddCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateAddCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> address, Option<long> id) = (AddressArgument(), NewIdOption());
+        (Argument<string> address, Option<long> id) = (AddressArgument(), NewMemberIdOption());
         Option<bool> learnerOption = new("--learner") { Description = "add it as a learner, which does not vote until it is promoted" };
         Command command = new("add", "add a member; start it afterward") { address, id, learnerOption };
-        return options.Bind(command, (cluster, parsed, format, cancellationToken) => AddAsync(
+        return options.AddOptionsAndAction(command, (cluster, parsed, format, cancellationToken) => AddAsync(
             output, cluster, format,
             new MembershipOrder
             {
@@ -62,30 +62,30 @@ internal static class MemberCommands
             cancellationToken));
     }
 
-    private static Command CreateRemoveCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateRemoveCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Option<bool> yesOption) = (MemberArgument(), ToolOutput.YesOption());
+        (Argument<string> memberArg, Option<bool> yesOption) = (MemberArgument(), CommandOutputWriter.YesOption());
         Option<bool> forceOption = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
         Command command = new("remove", "remove a member permanently") { memberArg, forceOption, yesOption };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
-            output.Confirm(parsed.GetValue(yesOption), RemovalWarning(member));
+            output.RequireConfirmation(parsed.GetValue(yesOption), RemovalWarning(member));
             MembershipOrder change = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(forceOption) };
             await cluster.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
-            output.Report(format, Describe(member), $"Member {member} was removed.");
+            output.WriteJsonOrLines(format, Describe(member), $"Member {member} was removed.");
         });
     }
 
-    private static Command CreateReplaceCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateReplaceCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         (Argument<string> memberArg, Argument<string> address, Option<long> id, Option<bool> yesOption) =
-            (MemberArgument(), AddressArgument(), NewIdOption(), ToolOutput.YesOption());
+            (MemberArgument(), AddressArgument(), NewMemberIdOption(), CommandOutputWriter.YesOption());
         Command command = new("replace", "applications: replace a member with a new one, in one step") { memberArg, address, id, yesOption };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
-            output.Confirm(parsed.GetValue(yesOption), RemovalWarning(member));
+            output.RequireConfirmation(parsed.GetValue(yesOption), RemovalWarning(member));
             MembershipOrder change = new()
             {
                 Action = MembershipAction.Replace,
@@ -97,37 +97,40 @@ internal static class MemberCommands
         });
     }
 
-    private static Command CreateMoveCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateMoveCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         (Argument<string> memberArg, Argument<string> address) = (MemberArgument(), AddressArgument());
         Command command = new("move", "change a member's address") { memberArg, address };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             MembershipOrder change = new() { Action = MembershipAction.Move, Member = member.Id, Address = parsed.GetValue(address) };
             await cluster.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
-            output.Report(format, Describe(member with { Address = change.Address! }), $"Member {member.Name} now has the address {change.Address}.");
+            output.WriteJsonOrLines(
+                format, Describe(member with { Address = change.Address! }), $"Member {member.Name} now has the address {change.Address}.");
         });
     }
 
     private static Command CreateRoleChangeCommand(
-        ToolOutput output, ClusterConnectionOptions options, Command command, MembershipAction action, string result)
+        CommandOutputWriter output, ClusterConnectionOptions options, Command command, MembershipAction action, string result)
     {
         Argument<string> memberArg = MemberArgument();
         command.Arguments.Add(memberArg);
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             await cluster.ChangeMembersAsync(new() { Action = action, Member = member.Id }, cancellationToken).ConfigureAwait(false);
-            output.Report(format, new JsonObject { ["id"] = member.Name, ["address"] = member.Address ?? "" }, $"Member {member} {result}.");
+            output.WriteJsonOrLines(
+                format, new JsonObject { ["id"] = member.Name, ["address"] = member.Address ?? "" }, $"Member {member} {result}.");
         });
     }
 
-    private static async Task AddAsync(ToolOutput output, IClusterAdmin cluster, string format, MembershipOrder change, CancellationToken token)
+    private static async Task AddAsync(
+        CommandOutputWriter output, IClusterAdmin cluster, string format, MembershipOrder change, CancellationToken token)
     {
         (string id, string nextStep) = (await cluster.ChangeMembersAsync(change, token).ConfigureAwait(false))!.Value;
         JsonObject resultJson = new() { ["id"] = id, ["address"] = change.Address, ["next"] = nextStep };
-        output.Report(format, resultJson, $"Member {id} at {change.Address} was added.", nextStep);
+        output.WriteJsonOrLines(format, resultJson, $"Member {id} at {change.Address} was added.", nextStep);
     }
 
     private static async Task<ListedMember> FindAsync(IClusterAdmin cluster, string idOrName, CancellationToken cancellationToken)
@@ -163,6 +166,6 @@ internal static class MemberCommands
     private static Argument<string> AddressArgument() =>
         new("address") { Description = "the member's peer address: host:port, or a URL for a server" };
 
-    private static Option<long> NewIdOption() =>
+    private static Option<long> NewMemberIdOption() =>
         new("--id") { Description = "applications: the new member's NodeId, which must never have been used" };
 }

@@ -13,22 +13,22 @@ namespace RaftKv.Cli.Live;
 /// <summary><c>raftkv queues</c>: lists and controls queues and their items.</summary>
 internal static class QueueCommands
 {
-    private const int PreviewBytes = 48;
+    private const int ValuePreviewBytes = 48;
 
     private static readonly string[] QueueColumns =
         ["name", "status", "consumers", "ready", "oldest", "running", "hung", "delayed", "failing", "dead"];
     private static readonly string[] ItemColumns = ["id", "attempts", "since", "due", "replica", "hung", "value", "reason"];
 
-    private static readonly JobOrQueueCommand[] ControlCommands =
+    private static readonly JobOrQueueControlCommand[] ControlCommands =
     [
-        new("pause", JobAndQueueOperations.QueuePause, "deliver no further items"),
-        new("resume", JobAndQueueOperations.QueueResume, "end a pause"),
-        new("retry", JobAndQueueOperations.ItemRetry, "make a delayed, dead or running item ready now; a running handler is canceled"),
-        new("delete", JobAndQueueOperations.ItemDelete, "delete an item", "The item is deleted permanently."),
-        new("requeue", JobAndQueueOperations.QueueRequeue, "requeue all dead letters", "All dead letters of the queue are delivered again."),
+        new("pause", JobAndQueueAdminHandler.QueuePause, "deliver no further items"),
+        new("resume", JobAndQueueAdminHandler.QueueResume, "end a pause"),
+        new("retry", JobAndQueueAdminHandler.ItemRetry, "make a delayed, dead or running item ready now; a running handler is canceled"),
+        new("delete", JobAndQueueAdminHandler.ItemDelete, "delete an item", "The item is deleted permanently."),
+        new("requeue", JobAndQueueAdminHandler.QueueRequeue, "requeue all dead letters", "All dead letters of the queue are delivered again."),
     ];
 
-    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> createOptions)
+    public static Command Create(CommandOutputWriter output, Func<ClusterConnectionOptions> createOptions)
     {
         Command command = new("queues", "list and pause queues, and retry or delete their items")
         {
@@ -37,56 +37,59 @@ internal static class QueueCommands
             CreateListItemsCommand(output, createOptions(), "delayed", "list the items that wait for a retry or for their due time"),
             CreateListItemsCommand(output, createOptions(), "dead", "list the dead letters"),
         };
-        foreach (JobOrQueueCommand change in ControlCommands)
+        foreach (JobOrQueueControlCommand change in ControlCommands)
             command.Add(change.Create(output, createOptions()));
         return command;
     }
 
-    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Argument<string?> name = new("name") { Description = "one queue, which need not be registered", Arity = ArgumentArity.ZeroOrOne };
-        return options.Bind(new Command("list", "show every registered queue") { name }, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(
+            new Command("list", "show every registered queue") { name }, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(JobAndQueueOperations.QueueStatus) { Name = parsed.GetValue(name) };
-            QueueList list = (await cluster.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false)).Queues!;
+            OperatorRequest request = new(JobAndQueueAdminHandler.QueueStatus) { Name = parsed.GetValue(name) };
+            QueueList list = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Queues!;
             if (format == "json" || list.Queues.Count == 0)
             {
-                output.Report(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.QueueList)!.AsObject(), "No queue is registered.");
+                output.WriteJsonOrLines(
+                    format, JsonSerializer.SerializeToNode(list, WorkJson.Default.QueueList)!.AsObject(), "No queue is registered.");
                 return;
             }
-            output.WriteTable([.. list.Queues.Select(Describe)], QueueColumns);
+            output.WriteTable([.. list.Queues.Select(ToTableRow)], QueueColumns);
             if (list.HasMore)
-                output.WriteLine("More queues are not listed.");
+                output.WriteEscapedLine("More queues are not listed.");
         });
     }
 
-    private static Command CreateListItemsCommand(ToolOutput output, ClusterConnectionOptions options, string state, string description)
+    private static Command CreateListItemsCommand(CommandOutputWriter output, ClusterConnectionOptions options, string state, string description)
     {
         Argument<string> name = new("name") { Description = "the queue's name" };
         Option<int> limitOption = new("--limit") { Description = "the most items to list, up to 1000", DefaultValueFactory = static _ => 50 };
         Option<string?> afterOption = new("--after") { Description = "continue after the previous page" };
-        return options.Bind(new Command(state, description) { name, limitOption, afterOption }, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(
+            new Command(state, description) { name, limitOption, afterOption }, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(JobAndQueueOperations.QueueItems)
+            OperatorRequest request = new(JobAndQueueAdminHandler.QueueItems)
             {
                 Name = parsed.GetValue(name), State = state, Limit = parsed.GetValue(limitOption), After = parsed.GetValue(afterOption),
             };
-            QueueItemListing page = (await cluster.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
+            QueueItemListing page = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
             if (format == "json")
             {
-                output.Report(format, new JsonObject { ["items"] = new JsonArray([.. page.Items.Select(ToJson)]), ["next"] = page.Next });
+                output.WriteJsonOrLines(format, new JsonObject { ["items"] = new JsonArray([.. page.Items.Select(ToJson)]), ["next"] = page.Next });
                 return;
             }
             if (page.Items.Count == 0)
-                output.WriteLine($"No {state} items.");
+                output.WriteEscapedLine($"No {state} items.");
             else
-                output.WriteTable([.. page.Items.Select(Describe)], ItemColumns);
+                output.WriteTable([.. page.Items.Select(ToTableRow)], ItemColumns);
             if (page.Next is not null)
-                output.WriteLine($"For the next page, add --after {page.Next}");
+                output.WriteEscapedLine($"For the next page, add --after {page.Next}");
         });
     }
 
-    private static JsonObject Describe(QueueSummary queue) => new()
+    private static JsonObject ToTableRow(QueueSummary queue) => new()
     {
         ["name"] = queue.Name,
         ["status"] = queue.IsPaused ? "paused" : queue.IsUnconsumed ? "unconsumed" : "active",
@@ -100,7 +103,7 @@ internal static class QueueCommands
         ["dead"] = queue.DeadLetters,
     };
 
-    private static JsonObject Describe(ListedItem item) => new()
+    private static JsonObject ToTableRow(ListedItem item) => new()
     {
         ["id"] = item.Id,
         ["attempts"] = item.Attempts,
@@ -109,8 +112,8 @@ internal static class QueueCommands
         ["replica"] = item.Replica,
         ["hung"] = item.IsHung ? "yes" : null,
         ["value"] =
-            TerminalEscaper.Escape(item.Value.Span[..Utf8Truncation.TruncatedLength(item.Value.Span, PreviewBytes)])
-                + (item.ValueBytes > PreviewBytes ? "..." : ""),
+            TerminalEscaper.Escape(item.Value.Span[..Utf8Truncation.TruncatedLength(item.Value.Span, ValuePreviewBytes)])
+                + (item.ValueBytes > ValuePreviewBytes ? "..." : ""),
         ["reason"] = item.Reason,
     };
 

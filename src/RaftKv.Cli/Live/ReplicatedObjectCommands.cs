@@ -14,7 +14,7 @@ internal static class ReplicatedObjectCommands
     private static readonly string[] Columns =
         ["name", "member", "version", "latestVersion", "snapshotBytes", "snapshotRevision", "snapshotAgeSeconds", "entries", "applying"];
 
-    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> createOptions) => new(
+    public static Command Create(CommandOutputWriter output, Func<ClusterConnectionOptions> createOptions) => new(
         "objects", "applications: inspect replicated objects")
     {
         CreateListCommand(output, createOptions()),
@@ -40,7 +40,7 @@ internal static class ReplicatedObjectCommands
         ["fault"] = replica.Facts.Fault,
     });
 
-    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options) => options.Bind(
+    private static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options) => options.AddOptionsAndAction(
         new Command("list", "show every replica with its version, its last snapshot and its warning or fault"),
         async (cluster, _, format, cancellationToken) =>
         {
@@ -50,59 +50,62 @@ internal static class ReplicatedObjectCommands
             if (format == "json")
             {
                 JsonArray unreachableJson = new([.. unreachableNames.Select(static name => JsonValue.Create(name))]);
-                output.Report(
+                output.WriteJsonOrLines(
                     format, new JsonObject { ["objects"] = new JsonArray(rows), ["unlisted"] = unlistedCount, ["notExamined"] = unreachableJson });
                 return;
             }
             if (rows.Length == 0)
-                output.WriteLine("No member has an object open.");
+                output.WriteEscapedLine("No member has an object open.");
             else
                 output.WriteTable(rows, Columns);
             if (unlistedCount > 0)
-                output.WriteLine($"Not listed: {FindingFormatter.FormatCount(unlistedCount, "more replica")}.");
+                output.WriteEscapedLine($"Not listed: {FindingFormatter.FormatCount(unlistedCount, "more replica")}.");
             if (unreachableNames.Length > 0)
-                output.WriteLine($"No response from {FindingFormatter.FormatMembers(unreachableNames)}.");
+                output.WriteEscapedLine($"No response from {FindingFormatter.FormatMembers(unreachableNames)}.");
             foreach (Finding finding in ReplicatedObjectChecks.Run(facts))
-                output.WriteLine(finding.Text);
+                output.WriteEscapedLine(finding.Text);
         });
 
-    private static Command CreateShowCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateShowCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Argument<string> name = NameArgument();
-        return options.Bind(new Command("show", "print the current state as JSON") { name }, async (cluster, parsed, _, cancellationToken) =>
+        return options.AddOptionsAndAction(
+            new Command("show", "print the current state as JSON") { name }, async (cluster, parsed, _, cancellationToken) =>
         {
             OperatorRequest request = new(OperatorRequest.ObjectState) { Object = parsed.GetValue(name) };
-            foreach (string line in (await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false)).Split('\n'))
-                output.WriteLine(line.TrimEnd('\r'));
+            foreach (string line in (await RunOnMemberWithObjectAsync(cluster, request, cancellationToken).ConfigureAwait(false)).Split('\n'))
+                output.WriteEscapedLine(line.TrimEnd('\r'));
         });
     }
 
-    private static Command CreateLogCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateLogCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Argument<string> name = NameArgument();
         Command command = new("log", "list the commands after the last snapshot") { name };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             OperatorRequest request = new(OperatorRequest.ObjectLog) { Object = parsed.GetValue(name) };
-            JsonArray commands = JsonNode.Parse(await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false))!.AsArray();
+            JsonArray commands = JsonNode.Parse(
+                await RunOnMemberWithObjectAsync(cluster, request, cancellationToken).ConfigureAwait(false))!.AsArray();
             if (format == "json")
-                output.Report(format, new JsonObject { ["commands"] = commands });
+                output.WriteJsonOrLines(format, new JsonObject { ["commands"] = commands });
             else
                 output.WriteTable([.. commands.Select(static row => row!.AsObject())], ["position", "name", "failed"], showsEmptyColumns: true);
         });
     }
 
-    private static Command CreateSkipCommand(ToolOutput output, ClusterConnectionOptions options)
+    private static Command CreateSkipCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> name, Option<bool> yesOption) = (NameArgument(), ToolOutput.YesOption());
+        (Argument<string> name, Option<bool> yesOption) = (NameArgument(), CommandOutputWriter.YesOption());
         Argument<string> position = new("position") { Description = "the command's position from the fault or the log, such as 1042.0" };
         Command command = new("skip", "discard a command that stops the object") { name, position, yesOption };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             OperatorRequest request = new(OperatorRequest.SkipObjectCommand) { Object = parsed.GetValue(name), Position = parsed.GetValue(position) };
-            output.Confirm(parsed.GetValue(yesOption), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
-            await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false);
-            output.Report(format, new JsonObject { ["skipped"] = request.Position }, $"The command at {request.Position} is skipped.");
+            output.RequireConfirmation(
+                parsed.GetValue(yesOption), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
+            await RunOnMemberWithObjectAsync(cluster, request, cancellationToken).ConfigureAwait(false);
+            output.WriteJsonOrLines(format, new JsonObject { ["skipped"] = request.Position }, $"The command at {request.Position} is skipped.");
         });
     }
 
@@ -113,15 +116,15 @@ internal static class ReplicatedObjectCommands
     {
         IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
         MemberStatusRow[] reachableMembers =
-            [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.IsLeader)];
+            [.. members.Where(static member => member.QueryFailure is null).OrderByDescending(static member => member.IsLeader)];
         if (reachableMembers.Length == 0)
-            throw MemberErrorAggregator.Combine(members.Select(static member => member.Failure!));
+            throw MemberErrorAggregator.Combine(members.Select(static member => member.QueryFailure!));
         return (reachableMembers, ClusterFacts.Parse(
-            await cluster.GetFactsAsync(reachableMembers[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
+            await cluster.GetDiagnosticsJsonAsync(reachableMembers[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
     }
 
     // Prefers a member whose replica is running, and then any member that has the object open.
-    private static async Task<string> RunAsync(IClusterAdmin cluster, OperatorRequest request, CancellationToken cancellationToken)
+    private static async Task<string> RunOnMemberWithObjectAsync(IClusterAdmin cluster, OperatorRequest request, CancellationToken cancellationToken)
     {
         if (cluster is not EmbeddedClusterAdmin embeddedCluster)
             throw new IOException("Replicated objects run in an application, not in a server. Name the application's members with --peers.");

@@ -15,7 +15,7 @@ internal static class StatusCommand
     private static readonly string[] Columns = ["address", "role", "revision", "lag", "term", "MiB", "id", "name", "zone", "errors"];
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
 
-    public static Command Create(ToolOutput output, ClusterConnectionOptions options)
+    public static Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Option<bool> waitOption = new("--wait") { Description = "wait until all members are reachable, follow the same leader and have caught up" };
         Option<int?> votersOption = new("--voters") { Description = "like --wait, and also wait until the cluster has this many voters" };
@@ -26,16 +26,16 @@ internal static class StatusCommand
             votersOption,
             timeoutOption,
         };
-        return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndExitCodeAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (IReadOnlyList<MemberStatusRow> members, string? unmetCondition) = parsed.GetValue(waitOption)
                 || parsed.GetValue(votersOption) is not null
-                ? await WaitAsync(
+                ? await WaitUntilClusterReadyAsync(
                     cluster, parsed.GetValue(votersOption), parsed.GetValue(timeoutOption), output, cancellationToken).ConfigureAwait(false)
                 : (await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false), null);
-            if (members.All(member => member.Failure is not null))
-                throw MemberErrorAggregator.Combine(members.Select(member => member.Failure!));
-            MemberStatusRow referenceMember = members.Where(member => member.Failure is null)
+            if (members.All(member => member.QueryFailure is not null))
+                throw MemberErrorAggregator.Combine(members.Select(member => member.QueryFailure!));
+            MemberStatusRow referenceMember = members.Where(member => member.QueryFailure is null)
                 .MaxBy(member => (member.LeaderId is not null, member.Term, member.IsLeader))!;
             Write(output, format, referenceMember, members);
             return unmetCondition is not null ? throw new IOException($"Timed out after {parsed.GetValue(timeoutOption)} s: {unmetCondition}")
@@ -43,8 +43,8 @@ internal static class StatusCommand
         });
     }
 
-    private static async Task<(IReadOnlyList<MemberStatusRow> Members, string? Missing)> WaitAsync(
-        IClusterAdmin cluster, int? expectedVoters, int seconds, ToolOutput output, CancellationToken cancellationToken)
+    private static async Task<(IReadOnlyList<MemberStatusRow> Members, string? Missing)> WaitUntilClusterReadyAsync(
+        IClusterAdmin cluster, int? expectedVoters, int seconds, CommandOutputWriter output, CancellationToken cancellationToken)
     {
         long startedAt = TimeProvider.System.GetTimestamp();
         // Under load, the members are never at the same revision. So wait for a fixed goal: the highest revision at the moment when all were first
@@ -53,7 +53,7 @@ internal static class StatusCommand
         while (true)
         {
             IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
-            string? unmetCondition = FindUnmetCondition(members, expectedVoters);
+            string? unmetCondition = FindUnmetReadyCondition(members, expectedVoters);
             if (unmetCondition is null)
             {
                 targetRevision ??= members.Max(member => member.Revision);
@@ -63,16 +63,16 @@ internal static class StatusCommand
             }
             if (unmetCondition is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= seconds)
                 return (members, unmetCondition);
-            output.ShowWaiting(unmetCondition);
+            output.ShowWaitReason(unmetCondition);
             await Task.Delay(PollInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 
     // Describes the first unmet condition. Returns null if all are met.
-    private static string? FindUnmetCondition(IReadOnlyList<MemberStatusRow> members, int? expectedVoters)
+    private static string? FindUnmetReadyCondition(IReadOnlyList<MemberStatusRow> members, int? expectedVoters)
     {
-        if (members.FirstOrDefault(member => member.Failure is not null) is { } unreachableMember)
-            return unreachableMember.Failure!.Message;
+        if (members.FirstOrDefault(member => member.QueryFailure is not null) is { } unreachableMember)
+            return unreachableMember.QueryFailure!.Message;
         if (members.FirstOrDefault(
             member => !member.IsReady || member.MembershipEntry is null or { Kind: Node.MemberKind.Joining }) is { } laggingMember)
             return $"{laggingMember.Address} is not ready. {string.Join(' ', laggingMember.Errors)}".TrimEnd();
@@ -81,10 +81,12 @@ internal static class StatusCommand
         int voterCount = CountVoters(members);
         if (expectedVoters is not null && voterCount != expectedVoters)
             return $"{voterCount} members vote, not {expectedVoters}.";
-        return leader.FailuresTolerated < (voterCount - 1) / 2 ? leader.Activity ?? "The leader does not report all voters as healthy yet." : null;
+        return leader.FailuresTolerated < (voterCount - 1) / 2
+            ? leader.ClusterProblemSummary ?? "The leader does not report all voters as healthy yet."
+            : null;
     }
 
-    private static void Write(ToolOutput output, string format, MemberStatusRow referenceMember, IReadOnlyList<MemberStatusRow> members)
+    private static void Write(CommandOutputWriter output, string format, MemberStatusRow referenceMember, IReadOnlyList<MemberStatusRow> members)
     {
         int voterCount = CountVoters(members);
         int spareVoters = members.Count(member => member is { MembershipEntry.Votes: true, IsReady: true }) - (voterCount / 2) - 1;
@@ -99,14 +101,15 @@ internal static class StatusCommand
                 ["leader"] = referenceMember.LeaderId,
                 ["voters"] = voterCount,
                 ["failuresTolerated"] = failuresTolerated,
-                ["activity"] = referenceMember.Activity,
+                ["activity"] = referenceMember.ClusterProblemSummary,
                 ["members"] = new JsonArray(rows),
             });
             return;
         }
         string state = failuresTolerated is null ? "and no leader" : $"of which {failuresTolerated} more may fail";
-        output.WriteLine(
-            $"Cluster {referenceMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {state}. {referenceMember.Activity}"
+        output.WriteEscapedLine(
+            $"Cluster {referenceMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {state}. "
+                + $"{referenceMember.ClusterProblemSummary}"
                 .TrimEnd());
         output.WriteTable(rows, Columns);
     }
@@ -114,7 +117,7 @@ internal static class StatusCommand
     private static JsonObject Describe(MemberStatusRow member, string format)
     {
         bool isJson = format == "json";
-        IReadOnlyList<string> errors = member.Failure is { } failure ? [failure.Message] : member.Errors;
+        IReadOnlyList<string> errors = member.QueryFailure is { } failure ? [failure.Message] : member.Errors;
         JsonObject row = new()
         {
             ["id"] = member.Id,
@@ -122,12 +125,12 @@ internal static class StatusCommand
             ["address"] = member.Address.Length > 0 ? member.Address : member.MembershipEntry?.Address ?? "",
             ["kind"] = member.MembershipEntry?.KindText,
             ["zone"] = member.MembershipEntry?.Zone,
-            ["role"] = member.Failure is null ? member.Role : "unreachable",
+            ["role"] = member.QueryFailure is null ? member.Role : "unreachable",
             ["ready"] = member.IsReady,
-            ["lag"] = member.Lag,
+            ["lag"] = member.EntriesBehindLeader,
             ["errors"] = isJson ? new JsonArray([.. errors.Select(error => JsonValue.Create(error))]) : string.Join(' ', errors),
         };
-        if (member.Failure is null)
+        if (member.QueryFailure is null)
         {
             (row["term"], row["applied"], row["revision"]) = (member.Term, member.AppliedIndex, member.Revision);
             row[isJson ? "storeBytes" : "MiB"] = isJson ? member.StoreBytes : Math.Round(member.StoreBytes / Mebibyte, 1);

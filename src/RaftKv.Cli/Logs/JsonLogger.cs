@@ -36,7 +36,7 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
         Write(LogLevel.Critical, "raftkv", message, fields);
 
     /// <summary>Logs why the process exits. The level is raised if necessary, so that the reason is never filtered out.</summary>
-    public void LogExit(LogLevel level, string message, params ReadOnlySpan<(string Name, object? Value)> fields) =>
+    public void LogExitReason(LogLevel level, string message, params ReadOnlySpan<(string Name, object? Value)> fields) =>
         Write(level > minLevel ? level : minLevel, "raftkv", message, fields);
 
     public void Write(
@@ -46,7 +46,7 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
             return;
         string timestamp = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
         // Do not rewrite audit messages: a key in them must be logged unchanged, even if it contains a node ID.
-        Func<string, string> rewrite = caller == Audit.AuditTrail.Category ? static text => text : MemberIdRewriter.Rewrite;
+        Func<string, string> rewrite = caller == Audit.AuditTrail.LoggerCategory ? static text => text : MemberIdRewriter.Rewrite;
         message = rewrite(message);
         // The console format writes the message without quotes, but still escapes control characters.
         string line = UsesConsoleFormat
@@ -83,16 +83,16 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
         {
             foreach (TextWriter output in outputs)
             {
-                if (TryWrite(write, output) is not { } failure)
+                if (WriteOrGetError(write, output) is not { } failure)
                     _failingOutputs.Remove(output);
                 else if (_failingOutputs.Add(output))
-                    TryWrite(other => other.WriteLine($"the log cannot be written, so lines are being dropped: {failure}"), errorOutput);
+                    WriteOrGetError(other => other.WriteLine($"the log cannot be written, so lines are being dropped: {failure}"), errorOutput);
             }
         }
     }
 
     // Returns the error message, or null on success.
-    private static string? TryWrite(Action<TextWriter> write, TextWriter output)
+    private static string? WriteOrGetError(Action<TextWriter> write, TextWriter output)
     {
         try
         {

@@ -17,10 +17,10 @@ internal sealed record LibraryLogEvent(
     private const int CompactedEventId = 62;
 
     /// <summary>The node IDs in the message's fields.</summary>
-    public IEnumerable<NodeId> Nodes => Fields.Select(pair => pair.Value).OfType<NodeId>();
+    public IEnumerable<NodeId> NodeIdsInFields => Fields.Select(pair => pair.Value).OfType<NodeId>();
 
     /// <summary>Whether the text may mention new members that are not in the fields.</summary>
-    public bool MayMentionNewMembers => Id == MembersChangedEventId && Nodes.Any();
+    public bool MayMentionNewMembers => Id == MembersChangedEventId && NodeIdsInFields.Any();
 
     private object? this[string name] => Array.Find(Fields, pair => pair.Name == name).Value;
 

@@ -12,19 +12,19 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
 {
     private const int QueuedEventsMax = 1000;
 
-    private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan LookupInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan MemberIdLookupTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MemberIdLookupInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _lock = new();
 
     // When the queue is full, the oldest messages are written with the IDs known so far.
-    private readonly Queue<LibraryLogEvent> _queue = [];
+    private readonly Queue<LibraryLogEvent> _eventsAwaitingMemberIds = [];
     private KeyValueStore? _store;
     private bool _isLookingUpMemberIds;
-    private DateTimeOffset _lastLookupAt;
+    private DateTimeOffset _lastMemberIdLookupAt;
 
     /// <summary>Starts using a store to look up member IDs.</summary>
-    public Task AttachAsync(KeyValueStore store)
+    public Task UseStoreForMemberIdsAsync(KeyValueStore store)
     {
         Volatile.Write(ref _store, store);
         return LoadMemberIdsAsync();
@@ -47,7 +47,7 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
         }
         lock (_lock)
         {
-            _lastLookupAt = now;
+            _lastMemberIdLookupAt = now;
             FlushQueue(static _ => false);
         }
     }
@@ -69,25 +69,25 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
     {
         lock (_lock)
         {
-            _queue.Enqueue(new LibraryLogEvent(time.GetUtcNow(), level, category, id, text, fields));
-            FlushQueue(_ => _queue.Count > QueuedEventsMax);
-            if (_queue.Count == 0 || _isLookingUpMemberIds)
+            _eventsAwaitingMemberIds.Enqueue(new LibraryLogEvent(time.GetUtcNow(), level, category, id, text, fields));
+            FlushQueue(_ => _eventsAwaitingMemberIds.Count > QueuedEventsMax);
+            if (_eventsAwaitingMemberIds.Count == 0 || _isLookingUpMemberIds)
                 return;
             _isLookingUpMemberIds = true;
         }
-        _ = Task.Run(LookupLoopAsync);
+        _ = Task.Run(MemberIdLookupLoopAsync);
     }
 
-    private async Task LookupLoopAsync()
+    private async Task MemberIdLookupLoopAsync()
     {
-        using PeriodicTimer timer = new(LookupInterval, time);
+        using PeriodicTimer timer = new(MemberIdLookupInterval, time);
         do
         {
             await LoadMemberIdsAsync().ConfigureAwait(false);
             lock (_lock)
             {
-                FlushQueue(oldestEvent => (time.GetUtcNow() - oldestEvent.Time).Duration() > LookupTimeout);
-                _isLookingUpMemberIds = _queue.Count > 0;
+                FlushQueue(oldestEvent => (time.GetUtcNow() - oldestEvent.Time).Duration() > MemberIdLookupTimeout);
+                _isLookingUpMemberIds = _eventsAwaitingMemberIds.Count > 0;
                 if (!_isLookingUpMemberIds)
                     return;
             }
@@ -97,16 +97,17 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
 
     // Whether all IDs in a message are known. A membership change waits for one more lookup, because a new member is recorded only just before it is
     // added.
-    private bool AreIdsKnown(LibraryLogEvent logEvent) =>
-        logEvent.Nodes.All(log.MemberIdRewriter.Contains) && (!logEvent.MayMentionNewMembers || _lastLookupAt - logEvent.Time >= LookupInterval);
+    private bool AreMemberIdsKnown(LibraryLogEvent logEvent) =>
+        logEvent.NodeIdsInFields.All(log.MemberIdRewriter.HasEtcdId)
+            && (!logEvent.MayMentionNewMembers || _lastMemberIdLookupAt - logEvent.Time >= MemberIdLookupInterval);
 
     private void FlushQueue(Func<LibraryLogEvent, bool> isDue)
     {
-        while (_queue.TryPeek(out LibraryLogEvent? oldestEvent) && (AreIdsKnown(oldestEvent) || isDue(oldestEvent)))
+        while (_eventsAwaitingMemberIds.TryPeek(out LibraryLogEvent? oldestEvent) && (AreMemberIdsKnown(oldestEvent) || isDue(oldestEvent)))
         {
-            foreach (NodeId node in oldestEvent.Nodes)
-                log.MemberIdRewriter.RegisterFallback(node);
-            _queue.Dequeue().WriteTo(log);
+            foreach (NodeId node in oldestEvent.NodeIdsInFields)
+                log.MemberIdRewriter.UseNodeIdAsFallback(node);
+            _eventsAwaitingMemberIds.Dequeue().WriteTo(log);
         }
     }
 

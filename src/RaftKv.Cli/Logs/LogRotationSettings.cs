@@ -11,7 +11,7 @@ namespace RaftKv.Cli.Logs;
 /// <param name="CompressesRotatedFiles">Whether rotated files are compressed with gzip.</param>
 internal sealed record LogRotationSettings(long BytesMax, int AgeDaysMax, int FilesMax, bool IsLocalTime, bool CompressesRotatedFiles)
 {
-    private const int MebibytesDefault = 100;
+    private const int FileMebibytesMaxDefault = 100;
 
     /// <exception cref="SettingsException">The JSON is not a valid etcd rotation configuration.</exception>
     public static LogRotationSettings Read(string json)
@@ -24,7 +24,7 @@ internal sealed record LogRotationSettings(long BytesMax, int AgeDaysMax, int Fi
                 settings[setting.Name] = setting.Value;
             int GetNumber(string name) => settings.TryGetValue(name, out JsonElement value) ? Math.Max(0, value.GetInt32()) : 0;
             bool GetBool(string name) => settings.TryGetValue(name, out JsonElement value) && value.GetBoolean();
-            long mebibytes = GetNumber("maxsize") is > 0 and var size ? size : MebibytesDefault;
+            long mebibytes = GetNumber("maxsize") is > 0 and var size ? size : FileMebibytesMaxDefault;
             return new LogRotationSettings(mebibytes << 20, GetNumber("maxage"), GetNumber("maxbackups"), GetBool("localtime"), GetBool("compress"));
         }
         catch (Exception e) when (e is JsonException or InvalidOperationException or FormatException)

@@ -12,21 +12,22 @@ namespace RaftKv.Cli.Logs;
 internal sealed class MemberIdRewriter
 {
     // Shorter numbers are ambiguous, and only about one member in a million has such a short ID.
-    private static readonly Regex LongNumberPattern = new(@"\b[0-9]{13,19}\b", RegexOptions.CultureInvariant);
+    private static readonly Regex DecimalNodeIdPattern = new(@"\b[0-9]{13,19}\b", RegexOptions.CultureInvariant);
 
-    private readonly ConcurrentDictionary<long, ulong> _etcdIds = [];
+    private readonly ConcurrentDictionary<long, ulong> _etcdIdByNodeId = [];
 
-    public void Register(ulong etcdMemberId) => _etcdIds[EtcdIds.Node(etcdMemberId).Value] = etcdMemberId;
+    public void Register(ulong etcdMemberId) => _etcdIdByNodeId[EtcdIds.Node(etcdMemberId).Value] = etcdMemberId;
 
     /// <summary>Uses the node ID as the etcd ID until the real one is known.</summary>
-    public void RegisterFallback(NodeId node) => _etcdIds.TryAdd(node.Value, (ulong)node.Value);
+    public void UseNodeIdAsFallback(NodeId node) => _etcdIdByNodeId.TryAdd(node.Value, (ulong)node.Value);
 
-    public bool Contains(NodeId node) => _etcdIds.ContainsKey(node.Value);
+    public bool HasEtcdId(NodeId node) => _etcdIdByNodeId.ContainsKey(node.Value);
 
-    public string Format(NodeId node) => _etcdIds.GetValueOrDefault(node.Value, (ulong)node.Value).ToString("x", CultureInfo.InvariantCulture);
+    public string FormatAsEtcdId(NodeId node) =>
+        _etcdIdByNodeId.GetValueOrDefault(node.Value, (ulong)node.Value).ToString("x", CultureInfo.InvariantCulture);
 
-    public string Rewrite(string text) => _etcdIds.IsEmpty ? text : LongNumberPattern.Replace(text, number =>
-        long.TryParse(number.ValueSpan, CultureInfo.InvariantCulture, out long node) && _etcdIds.ContainsKey(node)
-            ? Format(new NodeId(node))
+    public string Rewrite(string text) => _etcdIdByNodeId.IsEmpty ? text : DecimalNodeIdPattern.Replace(text, number =>
+        long.TryParse(number.ValueSpan, CultureInfo.InvariantCulture, out long node) && _etcdIdByNodeId.ContainsKey(node)
+            ? FormatAsEtcdId(new NodeId(node))
             : number.Value);
 }

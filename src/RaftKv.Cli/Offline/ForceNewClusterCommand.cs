@@ -12,10 +12,11 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv force-new-cluster</c>: turns a surviving member into a one-member cluster.</summary>
 internal static class ForceNewClusterCommand
 {
-    private const string Warning = "Writes that only the other members have will be lost, and those members can never rejoin with their data. "
+    private const string ConfirmationWarning =
+        "Writes that only the other members have will be lost, and those members can never rejoin with their data. "
         + "Do this on one survivor only, and only if the quorum is permanently lost.";
 
-    public static Command Create(ToolOutput output)
+    public static Command Create(CommandOutputWriter output)
     {
         Option<string> directory = new("--data-dir") { Description = "the data directory of the stopped survivor", Required = true };
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
@@ -23,8 +24,8 @@ internal static class ForceNewClusterCommand
         {
             Description = "applications: the ClusterId of the new cluster; start the member with it afterward",
         };
-        Option<bool> yesOption = ToolOutput.YesOption();
-        Option<string> formatOption = ToolOutput.FormatOption();
+        Option<bool> yesOption = CommandOutputWriter.YesOption();
+        Option<string> formatOption = CommandOutputWriter.FormatOption();
         Command command = new("force-new-cluster", "turn one survivor into a new cluster, after the quorum is permanently lost")
         {
             directory, walDirOption, name, yesOption, formatOption,
@@ -35,9 +36,9 @@ internal static class ForceNewClusterCommand
             string storePath = OfflineMemberFiles.FindStoreDirectory(dataDirectory);
             MemberIdentity? serverIdentity = storePath == dataDirectory ? null : MemberIdentityFile.Read(dataDirectory);
             ValidateArguments(dataDirectory, storePath, serverIdentity, clusterName);
-            string logPath = WalDirectoryLocator.Find(storePath, parsed.GetValue(walDirOption)) ?? throw new IOException(
+            string logPath = WalDirectoryLocator.FindForStoppedMember(storePath, parsed.GetValue(walDirOption)) ?? throw new IOException(
                 $"The member in {dataDirectory} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
-            output.Confirm(parsed.GetValue(yesOption), Warning);
+            output.RequireConfirmation(parsed.GetValue(yesOption), ConfirmationWarning);
             JsonObject result = serverIdentity is null
                 ? Describe(
                     StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = storePath, LogDirectory = logPath }, clusterName!))

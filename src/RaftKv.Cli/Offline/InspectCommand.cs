@@ -12,11 +12,11 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv inspect</c>: summarizes a member's log and store.</summary>
 internal static class InspectCommand
 {
-    public static Command Create(ToolOutput output, BackupKeyFileOptions keys)
+    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keys)
     {
         Option<string> directory = OfflineMemberFiles.DataDirOption();
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> formatOption = ToolOutput.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.FormatOption();
         Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, walDirOption, formatOption };
         command.SetAction(parsed =>
         {

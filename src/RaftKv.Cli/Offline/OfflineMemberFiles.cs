@@ -51,7 +51,7 @@ internal sealed class OfflineMemberFiles : IDisposable
             throw new IOException($"{dataDirectory} holds etcd data that RaftKv has not imported yet; use raftkv check-etcd to check that data.");
         string[] subdirectories = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
         string? suggestion = subdirectories.Order(StringComparer.Ordinal).FirstOrDefault(
-            child => DataDirectoryLayout.IsStore(child) || DataDirectoryLayout.ContainsMember(child));
+            child => DataDirectoryLayout.IsStore(child) || DataDirectoryLayout.ContainsMemberData(child));
         throw new IOException($"{dataDirectory} holds no member{(suggestion is null ? "" : $", but {suggestion} does; specify that directory")}.");
     }
 
@@ -69,10 +69,10 @@ internal sealed class OfflineMemberFiles : IDisposable
             if (extractedBackup is not null)
                 files._openResources.Add(extractedBackup);
             files.DamageReason = extractedBackup?.DamageReason;
-            if (StoreBackupFile.IsStoreBackup(extractedBackup?.Path ?? path))
-                files._stores.Add(("store", new StoreBackupFile(path, extractedBackup?.Path)));
+            if (BackupFileDirectoryAdapter.IsStoreBackup(extractedBackup?.Path ?? path))
+                files._stores.Add(("store", new BackupFileDirectoryAdapter(path, extractedBackup?.Path)));
             else
-                files.OpenMember(FindStoreDirectory(path));
+                files.OpenMemberDirectory(FindStoreDirectory(path));
             return files;
         }
         catch (Exception e)
@@ -88,13 +88,13 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <param name="walDirectory">The value of <c>--wal-dir</c>.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public IStorageDirectory? OpenLog(string? walDirectory) =>
-        _rootPath is not null && WalDirectoryLocator.Find(_rootPath, walDirectory) is { } logPath
+        _rootPath is not null && WalDirectoryLocator.FindForStoppedMember(_rootPath, walDirectory) is { } logPath
             ? TrackForDisposal(OsDirectory.Open(logPath))
             : null;
 
     /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
-    public IStorageDirectory RequireStore() => _stores is [var onlyStore] ? onlyStore.Files : throw new IOException(_stores.Count == 0
+    public IStorageDirectory RequireSingleStore() => _stores is [var onlyStore] ? onlyStore.Files : throw new IOException(_stores.Count == 0
         ? $"{Path} holds no {MvccStore.FileName}: either its state machine is not a key-value store, or the file is lost."
         : $"{Path} holds the stores of several groups; specify the {MvccStore.FileName} of one, such as the one in {_stores[^1].Files.Path}.");
 
@@ -104,7 +104,7 @@ internal sealed class OfflineMemberFiles : IDisposable
             resource.Dispose();
     }
 
-    private void OpenMember(string root)
+    private void OpenMemberDirectory(string root)
     {
         _openResources.Add(TrackForDisposal(OsDirectory.Open(root)).Lock());
         _rootPath = root;
@@ -114,7 +114,7 @@ internal sealed class OfflineMemberFiles : IDisposable
             _stores.Add((System.IO.Path.GetRelativePath(root, folder), TrackForDisposal(OsDirectory.Open(folder))));
         // A server always has a key-value store, whereas an application may use a custom state machine.
         if (root != Path)
-            RequireStore();
+            RequireSingleStore();
     }
 
     private IStorageDirectory TrackForDisposal(IStorageDirectory directory)

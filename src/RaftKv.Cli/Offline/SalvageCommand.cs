@@ -11,11 +11,11 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv salvage</c>: copies the readable data out of a damaged store.</summary>
 internal static class SalvageCommand
 {
-    public static Command Create(ToolOutput output, BackupKeyFileOptions keys)
+    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keys)
     {
         Option<string> directory = OfflineMemberFiles.DataDirOption();
         Option<string> outputOption = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
-        Option<string> formatOption = ToolOutput.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.FormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
             directory, outputOption, formatOption,
@@ -23,7 +23,7 @@ internal static class SalvageCommand
         command.SetAction(parsed =>
         {
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), allowPartial: true);
-            IStorageDirectory store = files.RequireStore();
+            IStorageDirectory store = files.RequireSingleStore();
             using IStorageDirectory outputDirectory = OsDirectory.Open(parsed.GetValue(outputOption)!);
             if (outputDirectory.Exists(MvccStore.FileName))
                 throw new IOException($"{outputDirectory.Path} already holds a store; specify another folder.");
@@ -59,10 +59,10 @@ internal static class SalvageCommand
     // Keys are binary, so they are URL-encoded.
     private static string Describe(StoreSalvageLoss loss)
     {
-        static string Key(ReadOnlyMemory<byte> key, string otherwise) => key.IsEmpty ? otherwise : $"'{HttpUtility.UrlEncode(key.ToArray())}'";
+        static string FormatKey(ReadOnlyMemory<byte> key, string otherwise) => key.IsEmpty ? otherwise : $"'{HttpUtility.UrlEncode(key.ToArray())}'";
         string lostEntriesText = loss.Entries == 0
             ? ""
-            : $"; {loss.Entries} entries from {Key(loss.FirstKey, "the start")} to {Key(loss.EndKey, "the end")}";
+            : $"; {loss.Entries} entries from {FormatKey(loss.FirstKey, "the start")} to {FormatKey(loss.EndKey, "the end")}";
         return $"{loss.Part} in {loss.File} at byte {loss.Offset}: {loss.Reason}{lostEntriesText}";
     }
 }

@@ -58,7 +58,7 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
             if (isWildcardAddress && Socket.OSSupportsIPv6)
                 socket.DualMode = true;
             // On Unix, .NET always sets SO_REUSEADDR, and this option adds SO_REUSEPORT.
-            if (settings.SharesPorts)
+            if (settings.UsesSocketReusePort)
                 socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
             socket.Bind(bindAddress);
             return socket;
@@ -72,12 +72,13 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
 
     /// <summary>Whether a request has arrived at a port that serves gRPC.</summary>
     public static bool ServesGrpc(HttpContext context) =>
-        context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind is ClientListenAddress.GrpcAndHttp or ClientListenAddress.Grpc;
+        context.Features.GetRequiredFeature<ClientListenAddress>()
+            .TrafficKind is ClientListenAddress.GrpcAndHttpTraffic or ClientListenAddress.GrpcTraffic;
 
     public void UseTrafficFilter(WebApplication app)
     {
         if (_allowedHosts.Length > 0
-            || settings.ClientListenAddresses.Any(listenAddress => listenAddress.TrafficKind != ClientListenAddress.GrpcAndHttp))
+            || settings.ClientListenAddresses.Any(listenAddress => listenAddress.TrafficKind != ClientListenAddress.GrpcAndHttpTraffic))
             app.Use(FilterRequestAsync);
     }
 
@@ -91,15 +92,15 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
         string trafficKind = context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind;
         bool isServed = trafficKind switch
         {
-            ClientListenAddress.Metrics => MonitoringPaths.Any(request.Path.StartsWithSegments),
-            ClientListenAddress.Grpc => isGrpc,
-            ClientListenAddress.Http => !isGrpc,
+            ClientListenAddress.MetricsTraffic => MonitoringPaths.Any(request.Path.StartsWithSegments),
+            ClientListenAddress.GrpcTraffic => isGrpc,
+            ClientListenAddress.HttpTraffic => !isGrpc,
             _ => true,
         };
         if (!isServed)
             return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
         // Protects against DNS rebinding, where a web page's host name is made to resolve to this server.
-        bool checksHost = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && trafficKind != ClientListenAddress.Metrics;
+        bool checksHost = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && trafficKind != ClientListenAddress.MetricsTraffic;
         return checksHost && !_allowedHosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
             ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
             : next(context);

@@ -17,7 +17,7 @@ internal static class ServeCommand
         }
         if (args.Any(arg => arg is "--help" or "-help" or "-h"))
         {
-            environment.Output.Write(HelpText.Text);
+            environment.Output.Write(ServerHelpText.Text);
             return 0;
         }
         JsonLogger log = new(LogLevel.Information, [environment.Errors], environment.Errors);
@@ -31,12 +31,12 @@ internal static class ServeCommand
         catch (UsageException e)
         {
             environment.Errors.WriteLine(e.Message);
-            environment.Errors.Write(HelpText.Text);
+            environment.Errors.Write(ServerHelpText.Text);
             return 2;
         }
         catch (SettingsException e)
         {
-            log.LogExit(LogLevel.Warning, "failed to verify flags", ("error", e.Message));
+            log.LogExitReason(LogLevel.Warning, "failed to verify flags", ("error", e.Message));
             return 1;
         }
         finally

@@ -27,30 +27,32 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
                 _ = settings.InitialCluster;
             OwnerOnlyFiles.CreateDirectory(settings.DataDirectory);
             using LibraryLoggerProvider loggerProvider = new(log, TimeProvider.System);
-            using ILoggerFactory loggerFactory = LoggerFactory.Create(logging => ApiHost.AddLogFilters(logging.AddProvider(loggerProvider)));
-            using IDisposable? tracing = settings.Tracing?.Start();
+            using ILoggerFactory loggerFactory = LoggerFactory.Create(
+                logging => ClientApiHostBuilder.AddLogFilters(logging.AddProvider(loggerProvider)));
+            using IDisposable? tracing = settings.Tracing?.StartExportingTraces();
             LogStartup();
-            ICertificateSource? certificates = settings.Tls.ForPeers(settings.PeerUrlResolver, loggerFactory.CreateLogger<PemCertificateSource>());
-            EtcdTls? clientTls = settings.Tls.ForClients();
+            ICertificateSource? certificates = settings.Tls.CreatePeerCertificateSource(
+                settings.PeerUrlResolver, loggerFactory.CreateLogger<PemCertificateSource>());
+            EtcdTls? clientTls = settings.Tls.CreateTlsForClients();
             ClientPortBinder portBinder = new(settings, clientTls);
-            await new EtcdDirectoryImporter(settings, certificates, log).RunAsync().ConfigureAwait(false);
+            await new EtcdDirectoryImporter(settings, certificates, log).ImportUnlessStoreIsNewerAsync().ConfigureAwait(false);
             MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates).ConfigureAwait(false);
             IReadOnlyList<EtcdMember> initialMembers = settings.InitialMembers(identity);
             foreach (EtcdMember initialMember in initialMembers.Where(
                 initialMember => identity.FounderUrls is not null || initialMember.Id > long.MaxValue))
                 log.MemberIdRewriter.Register(initialMember.Id);
             KeyValueStoreOptions options = settings.CreateStoreOptions(identity, certificates, loggerFactory);
-            if (settings.LogDirectory is not null && options.LogDirectory is null)
+            if (settings.WalDirectory is not null && options.LogDirectory is null)
                 WarnWalDirUnused();
             await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stop).ConfigureAwait(false);
             // Use the store's peer URLs before the initial ones, because an initial member's URL may have switched to TLS since the bootstrap.
-            settings.PeerUrlResolver.Attach(store);
-            settings.PeerUrlResolver.AddFallbacks(initialMembers);
-            await loggerProvider.AttachAsync(store).ConfigureAwait(false);
-            store.Diagnostics.NameOf = log.MemberIdRewriter.Format;
+            settings.PeerUrlResolver.UseUrlsFromStore(store);
+            settings.PeerUrlResolver.AddFallbackUrls(initialMembers);
+            await loggerProvider.UseStoreForMemberIdsAsync(store).ConfigureAwait(false);
+            store.Diagnostics.NameOf = log.MemberIdRewriter.FormatAsEtcdId;
             if (clientTls is not null)
                 store.Diagnostics.AddCertificates("clients", () => ReadCertificates(clientTls));
-            await using WebApplication app = ApiHost.Build(settings, store, initialMembers, portBinder, loggerFactory);
+            await using WebApplication app = ClientApiHostBuilder.Build(settings, store, initialMembers, portBinder, loggerFactory);
             return await ServeAsync(store, app, loggerProvider).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -59,7 +61,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         }
         catch (RaftKvException e) when (e.Error == RaftKvError.Removed)
         {
-            return ReportFailure(e);
+            return ReportFailureAndGetExitCode(e);
         }
         catch (Exception e) when (e is RaftKvException or IOException or UnauthorizedAccessException or CryptographicException or SocketException)
         {
@@ -81,16 +83,16 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
 
     private void WarnWalDirUnused()
     {
-        string remedy = WalDirectoryLocator.GetPath(settings.DataDirectory, settings.LogDirectory) is { } folder
+        string remedy = WalDirectoryLocator.GetPath(settings.DataDirectory, settings.WalDirectory) is { } folder
             ? $"to move it there, create the folder {folder} and restart the server"
             : "specify a directory outside the member's own files";
-        log.Warn($"the log stays in the data directory although --wal-dir is given; {remedy}", ("wal-dir", settings.LogDirectory!));
+        log.Warn($"the log stays in the data directory although --wal-dir is given; {remedy}", ("wal-dir", settings.WalDirectory!));
     }
 
     private void LogStartup()
     {
-        log.Info("starting an etcd server", ("etcd-version", settings.Version), ("raftkv-version", VersionText.ProductVersion),
-            ("name", settings.Name), ("data-dir", settings.DataDirectory));
+        log.Info("starting an etcd server", ("etcd-version", settings.ReportedEtcdVersion), ("raftkv-version", VersionText.ProductVersion),
+            ("name", settings.MemberName), ("data-dir", settings.DataDirectory));
         foreach ((string flag, int effectiveValue) in settings.ClampedFlags)
             log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", effectiveValue));
         if (settings.BackupFolderInDataDirectory is { } folder)
@@ -121,7 +123,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         }
         log.Info("now serving peer/client/metrics", ("local-member-id", store.Status.NodeId));
         foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses.Where(
-            listenAddress => listenAddress.TrafficKind == ClientListenAddress.Metrics))
+            listenAddress => listenAddress.TrafficKind == ClientListenAddress.MetricsTraffic))
             log.Info("serving metrics", ("address", listenAddress.Address));
         Task shutdownTask = Task.WhenAny(Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lifetime.ApplicationStopping), store.Completion);
         Task apiReadyTask = app.WaitUntilEtcdApiServesAsync();
@@ -134,12 +136,12 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         bool hasFailed = store.Completion.IsFaulted;
         SystemdNotifier.Send("STOPPING=1");
         // Members that stop together then keep their quorum until all have drained and the last backup is saved.
-        _ = store.PrepareStopAsync(ApiHost.ShutdownTimeout);
-        using (CancellationTokenSource timeout = new(ApiHost.ShutdownTimeout, TimeProvider.System))
+        _ = store.PrepareStopAsync(ClientApiHostBuilder.ShutdownTimeout);
+        using (CancellationTokenSource timeout = new(ClientApiHostBuilder.ShutdownTimeout, TimeProvider.System))
             await app.StopAsync(timeout.Token).ConfigureAwait(false);
         await store.DisposeAsync().ConfigureAwait(false);
-        log.Info("closed etcd server", ("name", settings.Name), ("data-dir", settings.DataDirectory));
-        return hasFailed ? ReportFailure(store.Completion.Exception?.InnerException) : 0;
+        log.Info("closed etcd server", ("name", settings.MemberName), ("data-dir", settings.DataDirectory));
+        return hasFailed ? ReportFailureAndGetExitCode(store.Completion.Exception?.InnerException) : 0;
     }
 
     // A rolling restart under systemd stops the next member when this member reports ready. So report ready only once this member is part of the
@@ -156,10 +158,10 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
     private void ReportReady(KeyValueStore store)
     {
         log.Info("published local member to cluster through raft", ("local-member-id", store.Status.NodeId));
-        log.Info("enabled capabilities for version", ("cluster-version", Version.Parse(settings.Version).ToString(2)));
+        log.Info("enabled capabilities for version", ("cluster-version", Version.Parse(settings.ReportedEtcdVersion).ToString(2)));
         log.Info("ready to serve client requests");
         foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses.Where(
-            listenAddress => listenAddress.TrafficKind != ClientListenAddress.Metrics))
+            listenAddress => listenAddress.TrafficKind != ClientListenAddress.MetricsTraffic))
         {
             log.Info(listenAddress.IsSecure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
                 ("traffic", listenAddress.TrafficKind), ("address", listenAddress.Address));
@@ -168,11 +170,11 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
     }
 
     // A removed member exits with 0, so that a systemd unit with Restart=on-failure does not restart it in a loop.
-    private int ReportFailure(Exception? cause)
+    private int ReportFailureAndGetExitCode(Exception? cause)
     {
         if (cause is RaftKvException { Error: RaftKvError.Removed })
         {
-            log.LogExit(LogLevel.Warning, "the member has been permanently removed from the cluster", ("error", cause.Message));
+            log.LogExitReason(LogLevel.Warning, "the member has been permanently removed from the cluster", ("error", cause.Message));
             return 0;
         }
         log.Fatal("the member has stopped with a fault", ("error", cause?.Message));

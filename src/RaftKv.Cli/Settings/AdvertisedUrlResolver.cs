@@ -15,11 +15,11 @@ internal static class AdvertisedUrlResolver
 
     private static string[] Read(FlagValues values, string advertiseFlag, string listenFlag) =>
         !values.IsSet(advertiseFlag) && values.GetUrls(listenFlag) is [var firstUrl, ..] && new Uri(firstUrl) is { Host: "0.0.0.0" } wildcard
-            && DefaultAddress() is { } address
+            && FindDefaultRouteAddress() is { } address
             ? [$"http://{address}:{wildcard.Port}"]
             : values.GetUrls(advertiseFlag);
 
-    private static IPAddress? DefaultAddress() => NetworkInterface.GetAllNetworkInterfaces().Select(nic => nic.GetIPProperties())
+    private static IPAddress? FindDefaultRouteAddress() => NetworkInterface.GetAllNetworkInterfaces().Select(nic => nic.GetIPProperties())
         .Where(nic => nic.GatewayAddresses.Any(gateway => IsSpecificIPv4Address(gateway.Address)))
         .SelectMany(nic => nic.UnicastAddresses).Select(unicast => unicast.Address).FirstOrDefault(IsSpecificIPv4Address);
 

@@ -29,12 +29,12 @@ internal static class BackupFlagReader
     }
 
     /// <summary>Validates the folders or URLs. Returns the error message, or null.</summary>
-    public static string? Validate(FlagValues values)
+    public static string? FindLocationError(FlagValues values)
     {
         (string? backupFolder, string? restoreFolder) = (values.GetTextOrNull("backup-folder"), values.GetTextOrNull("restore-folder"));
-        return BucketUrl.Validate("--backup-folder", backupFolder)
-            ?? LocalPathValidator.FindError("--backup-folder", BucketUrl.PathOrNull(backupFolder))
-            ?? BucketUrl.Validate("--restore-folder", restoreFolder)
-            ?? LocalPathValidator.FindErrorUnlessExists("--restore-folder", BucketUrl.PathOrNull(restoreFolder));
+        return BucketUrlResolver.GetValidationError("--backup-folder", backupFolder)
+            ?? LocalPathValidator.FindError("--backup-folder", BucketUrlResolver.PathOrNull(backupFolder))
+            ?? BucketUrlResolver.GetValidationError("--restore-folder", restoreFolder)
+            ?? LocalPathValidator.FindErrorUnlessExists("--restore-folder", BucketUrlResolver.PathOrNull(restoreFolder));
     }
 }

@@ -53,12 +53,12 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
     private string? ResolveKey(ParseResult parsed, Option<string?> option, string setting)
     {
         string variableSuffix = option.Name[2..].Replace('-', '_').ToUpperInvariant();
-        string? FromFile(string variable) => ReadKeyFile(variable, ReadVariable(variable));
-        string? FromText(string variable) => ValidateKey(variable, ReadVariable(variable));
+        string? ReadKeyFromFileVariable(string variable) => ReadKeyFile(variable, ReadEnvironmentVariable(variable));
+        string? ReadKeyFromTextVariable(string variable) => ValidateKey(variable, ReadEnvironmentVariable(variable));
         return ReadKeyFile(option.Name, parsed.GetValue(option))
-            ?? FromText($"RAFTKV_{variableSuffix[..^"_FILE".Length]}") ?? FromFile($"RAFTKV_{variableSuffix}")
-            ?? FromFile($"ETCD_{variableSuffix}") ?? FromText($"RaftKv__{setting}");
+            ?? ReadKeyFromTextVariable($"RAFTKV_{variableSuffix[..^"_FILE".Length]}") ?? ReadKeyFromFileVariable($"RAFTKV_{variableSuffix}")
+            ?? ReadKeyFromFileVariable($"ETCD_{variableSuffix}") ?? ReadKeyFromTextVariable($"RaftKv__{setting}");
     }
 
-    private string? ReadVariable(string name) => environmentVariables[name] is string { Length: > 0 } value ? value : null;
+    private string? ReadEnvironmentVariable(string name) => environmentVariables[name] is string { Length: > 0 } value ? value : null;
 }

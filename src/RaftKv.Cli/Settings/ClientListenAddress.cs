@@ -10,10 +10,10 @@ namespace RaftKv.Cli.Settings;
 internal sealed record ClientListenAddress(EndPoint Address, bool IsSecure, string TrafficKind)
 {
     // These are the names in etcd's log.
-    public const string GrpcAndHttp = "grpc+http";
-    public const string Grpc = "grpc";
-    public const string Http = "http";
-    public const string Metrics = "metrics";
+    public const string GrpcAndHttpTraffic = "grpc+http";
+    public const string GrpcTraffic = "grpc";
+    public const string HttpTraffic = "http";
+    public const string MetricsTraffic = "metrics";
 
     public static ClientListenAddress[] Read(FlagValues values)
     {
@@ -22,9 +22,9 @@ internal sealed record ClientListenAddress(EndPoint Address, bool IsSecure, stri
             throw new SettingsException("--listen-client-urls is empty; give an address, or remove the flag");
         ClientListenAddress[] addresses =
         [
-            .. values.GetUrls("listen-client-urls").Select(url => FromUrl(url, httpUrls.Length == 0 ? GrpcAndHttp : Grpc)),
-            .. httpUrls.Select(url => FromUrl(url, Http)),
-            .. values.GetUrls("listen-metrics-urls").Select(url => FromUrl(url, Metrics)),
+            .. values.GetUrls("listen-client-urls").Select(url => FromUrl(url, httpUrls.Length == 0 ? GrpcAndHttpTraffic : GrpcTraffic)),
+            .. httpUrls.Select(url => FromUrl(url, HttpTraffic)),
+            .. values.GetUrls("listen-metrics-urls").Select(url => FromUrl(url, MetricsTraffic)),
         ];
         // Remove duplicates: localhost is the same socket as 127.0.0.1, and 0.0.0.0 the same as [::].
         return [.. addresses.DistinctBy(listener => listener with { Address = ToDualStack(listener.Address) })];

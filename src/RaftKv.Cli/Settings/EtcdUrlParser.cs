@@ -8,9 +8,9 @@ internal static class EtcdUrlParser
     private static readonly string[] Schemes = ["http", "https", "unix", "unixs"];
 
     /// <summary>Validates a list. Returns the error message in etcd's wording, or null.</summary>
-    public static string? Validate(string text)
+    public static string? FindUrlListError(string text)
     {
-        foreach (string url in Split(text))
+        foreach (string url in SplitIntoSortedUrls(text))
         {
             if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? uri) || !Schemes.Contains(uri.Scheme))
                 return $"URL scheme must be http, https, unix, or unixs: {url}";
@@ -27,7 +27,7 @@ internal static class EtcdUrlParser
     }
 
     /// <summary>Splits a list into distinct URLs, sorted as in etcd.</summary>
-    public static string[] Split(string text) =>
+    public static string[] SplitIntoSortedUrls(string text) =>
         [.. text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
             .Select(url => url.TrimEnd('/')).Distinct().Order(StringComparer.Ordinal)];
 

@@ -27,7 +27,7 @@ internal sealed class InitialClusterFlags
         bool isSingleMember = !values.IsSet("initial-cluster") || values.GetText("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
         Dictionary<string, SortedSet<string>> peerUrlsByName = isSingleMember
             ? new() { [name] = new SortedSet<string>(ownUrls, StringComparer.Ordinal) }
-            : Parse(values.GetText("initial-cluster"), allowsUnnamed: values.GetText("initial-cluster-state") == "existing");
+            : ParsePeerUrlsByName(values.GetText("initial-cluster"), allowsUnnamed: values.GetText("initial-cluster-state") == "existing");
         if (!peerUrlsByName.TryGetValue(name, out SortedSet<string>? listedUrls))
             throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
         if (peerUrlsByName.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } duplicateUrl)
@@ -35,7 +35,7 @@ internal sealed class InitialClusterFlags
         // A joining member is not checked, because its address was recorded when it was added.
         bool usesDefaultPeerUrls = !values.IsSet("initial-advertise-peer-urls") && listedUrls.SetEquals([FlagTable.DefaultPeerUrls]);
         if (values.GetText("initial-cluster-state") != "existing" && !usesDefaultPeerUrls)
-            RequireMatchingUrls(name, listedUrls, ownUrls);
+            RequireSameResolvedAddresses(name, listedUrls, ownUrls);
         string token = values.GetText("initial-cluster-token");
         EtcdMember[] initialMembers = [.. peerUrlsByName.Select(member => CreateMember([.. member.Value], token))];
         return new InitialClusterFlags(initialMembers.First(member => member.PeerUrls.SequenceEqual(listedUrls)), initialMembers);
@@ -45,14 +45,14 @@ internal sealed class InitialClusterFlags
     /// <param name="text">The text.</param>
     /// <param name="allowsUnnamed">Whether <c>=url</c> is valid. <c>etcdctl member add</c> prints that for a member that has not started yet.</param>
     /// <exception cref="SettingsException">The text is malformed.</exception>
-    public static Dictionary<string, SortedSet<string>> Parse(string text, bool allowsUnnamed = false)
+    public static Dictionary<string, SortedSet<string>> ParsePeerUrlsByName(string text, bool allowsUnnamed = false)
     {
         Dictionary<string, SortedSet<string>> peerUrlsByName = [];
         foreach (string part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             int separatorIndex = part.IndexOf('=', StringComparison.Ordinal);
             if (separatorIndex < (allowsUnnamed ? 0 : 1) || separatorIndex == part.Length - 1
-                || EtcdUrlParser.Validate(part[(separatorIndex + 1)..]) is not null)
+                || EtcdUrlParser.FindUrlListError(part[(separatorIndex + 1)..]) is not null)
                 throw new SettingsException($"error setting up initial cluster: \"{part}\" is not of the form name=http://host:port");
             string name = separatorIndex > 0 ? part[..separatorIndex] : part;
             if (!peerUrlsByName.TryGetValue(name, out SortedSet<string>? urls))
@@ -74,7 +74,7 @@ internal sealed class InitialClusterFlags
         {
             if (values.IgnoredSettings.Find(other =>
                 Normalize(other.Name) == Normalize(intendedFlag)
-                    || other.Name == FlagDefinition.ToVariableName(intendedFlag)) is ({ } name, var reason))
+                    || other.Name == FlagDefinition.ToEnvironmentVariableName(intendedFlag)) is ({ } name, var reason))
             {
                 throw new SettingsException(
                     $"{name} would be ignored ({reason}), so the server could bootstrap a cluster with the wrong members; set initial-cluster in "
@@ -84,12 +84,13 @@ internal sealed class InitialClusterFlags
     }
 
     // Compares the URLs by resolved address, because one flag may use a host name and the other an IP address. A name may have several addresses.
-    private static void RequireMatchingUrls(string name, IEnumerable<string> listedUrls, string[] ownUrls)
+    private static void RequireSameResolvedAddresses(string name, IEnumerable<string> listedUrls, string[] ownUrls)
     {
         Dictionary<string, EndPoint[]> addresses = listedUrls.Union(ownUrls).ToDictionary(url => url, ResolveAddresses);
-        bool IsAmong(string url, IEnumerable<string> otherUrls) => otherUrls.Any(other => addresses[other].Intersect(addresses[url]).Any());
-        string missingUrlsText = string.Join(',', listedUrls.Where(url => !IsAmong(url, ownUrls)).Select(url => $"{name}={url}"));
-        if (missingUrlsText.Length == 0 && ownUrls.All(url => IsAmong(url, listedUrls)))
+        bool SharesAddressWithAny(string url, IEnumerable<string> otherUrls) =>
+            otherUrls.Any(other => addresses[other].Intersect(addresses[url]).Any());
+        string missingUrlsText = string.Join(',', listedUrls.Where(url => !SharesAddressWithAny(url, ownUrls)).Select(url => $"{name}={url}"));
+        if (missingUrlsText.Length == 0 && ownUrls.All(url => SharesAddressWithAny(url, listedUrls)))
             return;
         string ownUrlsText = string.Join(',', ownUrls);
         string entries = string.Join(',', listedUrls.Select(url => $"{name}={url}"));

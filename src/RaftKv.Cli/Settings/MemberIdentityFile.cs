@@ -36,6 +36,6 @@ internal sealed partial class MemberIdentityFile : JsonSerializerContext
     public static void WriteToStoreDirectory(string storePath, MemberIdentity identity)
     {
         OwnerOnlyFiles.CreateDirectory(storePath);
-        OwnerOnlyFiles.Write(Path.Combine(storePath, Name), JsonSerializer.SerializeToUtf8Bytes(identity, Default.MemberIdentity));
+        OwnerOnlyFiles.WriteAtomically(Path.Combine(storePath, Name), JsonSerializer.SerializeToUtf8Bytes(identity, Default.MemberIdentity));
     }
 }

@@ -30,7 +30,7 @@ internal sealed class ServerSettings
     {
         _values = values;
         Validate();
-        Version = ReadVersion(values);
+        ReportedEtcdVersion = ReadReportedEtcdVersion(values);
         _autoCompaction = AutoCompactionSettings.Read(values);
         _backupOptions = BackupFlagReader.Read<BackupOptions>(values, "backup-folder");
         (_restoreOptions, _backupKeys) = (BackupFlagReader.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFileOptions.Read(values));
@@ -45,12 +45,12 @@ internal sealed class ServerSettings
     /// <exception cref="SettingsException">The flags do not describe a valid cluster.</exception>
     public InitialClusterFlags InitialCluster => field ??= InitialClusterFlags.Read(_values);
 
-    public string Name => _values.GetText("name");
+    public string MemberName => _values.GetText("name");
 
     public string DataDirectory { get; }
 
     /// <summary>The etcd version that is reported to clients.</summary>
-    public string Version { get; }
+    public string ReportedEtcdVersion { get; }
 
     /// <summary>The tracing settings, or null if tracing is disabled.</summary>
     public TracingSettings? Tracing { get; }
@@ -60,7 +60,7 @@ internal sealed class ServerSettings
         _values.GetNumber("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
 
     /// <summary>Whether other processes may listen at the ports for clients too.</summary>
-    public bool SharesPorts => _values.GetBool("socket-reuse-port");
+    public bool UsesSocketReusePort => _values.GetBool("socket-reuse-port");
 
     public IReadOnlyList<ClientListenAddress> ClientListenAddresses { get; }
 
@@ -97,22 +97,22 @@ internal sealed class ServerSettings
     [
         .. FlagTable.IgnoredFlags.Where(flag => _values.GetText(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
         .. _values.IgnoredSettings,
-        .. Tls.UnenforcedRestrictions,
-        .. IgnoredValues(),
+        .. Tls.RestrictionsIgnoredWithoutTls,
+        .. ValuesEtcdAlsoIgnores(),
     ];
 
     /// <summary>The backup folder if it is inside the data directory, and so is lost with it; else null.</summary>
     public string? BackupFolderInDataDirectory =>
-        BucketUrl.PathOrNull(_backupOptions?.Folder) is { } folder && LocalPathValidator.IsInside(folder, DataDirectory) ? folder : null;
+        BucketUrlResolver.PathOrNull(_backupOptions?.Folder) is { } folder && LocalPathValidator.IsInside(folder, DataDirectory) ? folder : null;
 
     /// <summary>Where the store is, within the data directory.</summary>
     public string StoreDirectory => Directories.DataDirectoryLayout.StorePath(DataDirectory);
 
     /// <summary>The value of <c>--wal-dir</c>, or null. It locates both this server's log and the log of an etcd that is taken over.</summary>
-    public string? LogDirectory => _values.GetTextOrNull("wal-dir");
+    public string? WalDirectory => _values.GetTextOrNull("wal-dir");
 
     /// <summary>The shortest time for which a lease is granted.</summary>
-    public TimeSpan LeaseTimeMin => TimeSpan.FromSeconds(Math.Ceiling(1.5 * ElectionTimeout.TotalSeconds));
+    public TimeSpan LeaseTtlMin => TimeSpan.FromSeconds(Math.Ceiling(1.5 * ElectionTimeout.TotalSeconds));
 
     /// <summary>Whether to turn this member's data into a one-member cluster.</summary>
     public bool ForcesNewCluster => _values.GetBool("force-new-cluster");
@@ -121,7 +121,7 @@ internal sealed class ServerSettings
     public bool JoinsExistingCluster => _values.GetText("initial-cluster-state") == "existing";
 
     /// <summary>Whether a new format becomes active as soon as all members support it.</summary>
-    public bool ActivatesFormats => _values.GetBool("activate-formats");
+    public bool AutoActivatesFormats => _values.GetBool("activate-formats");
 
     /// <summary>The store size at which puts are rejected. A negative value means no quota.</summary>
     public long QuotaBytes => _values.GetNumber("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
@@ -135,13 +135,13 @@ internal sealed class ServerSettings
         MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggerFactory) => new()
     {
         DataDirectory = StoreDirectory,
-        LogDirectory = Directories.WalDirectoryLocator.ResolveWalPath(DataDirectory, LogDirectory),
-        DescribeRollbackCopies = () => Directories.RollbackCopyFinder.DescribeCopies(DataDirectory, LogDirectory),
+        LogDirectory = Directories.WalDirectoryLocator.ResolveForStartingServer(DataDirectory, WalDirectory),
+        DescribeRollbackCopies = () => Directories.RollbackCopyFinder.DescribeCopies(DataDirectory, WalDirectory),
         ClusterId = identity.StoreName,
         NodeId = new NodeId(identity.NodeId),
         Listen = PeerUrlResolver.ListenAddresses[0],
         AlsoListen = [.. PeerUrlResolver.ListenAddresses.Skip(1)],
-        AlternativeAddresses = PeerUrlResolver.AlternativesTo,
+        AlternativeAddresses = PeerUrlResolver.AddressesOfSameMember,
         Members = identity.GetInitialAddresses(),
         JoinsExisting = identity.Joined,
         Certificates = certificates,
@@ -160,7 +160,7 @@ internal sealed class ServerSettings
         StoreBytesMax = QuotaBytes is < 0 or > QuotaBytesMax ? 0 : Math.Max(StoreOptionLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
         // A new cluster has nothing to roll back to, and cannot serve the etcd API in the first format.
-        ActivatesFormats = ActivatesFormats || !(identity.Joined || Directories.DataDirectoryLayout.IsStore(StoreDirectory)),
+        ActivatesFormats = AutoActivatesFormats || !(identity.Joined || Directories.DataDirectoryLayout.IsStore(StoreDirectory)),
         Backup = _backupOptions,
         Restore = _restoreOptions,
         BackupEncryptionKey = _backupKeys.Current,
@@ -170,7 +170,7 @@ internal sealed class ServerSettings
     };
 
     /// <summary>Whether the web console is enabled.</summary>
-    public bool ServesConsole => _values.GetBool("enable-console");
+    public bool IsWebConsoleEnabled => _values.GetBool("enable-console");
 
     /// <summary>
     /// Returns the initial members for the etcd API. The list is empty for a member that joined, which reads the members from the store.
@@ -198,19 +198,19 @@ internal sealed class ServerSettings
     public void ConfigureApi(EtcdApiOptions api, IReadOnlyList<EtcdMember> initialMembers)
     {
         api.ClusterId = EtcdIds.Cluster(initialMembers.Select(member => member.Id));
-        api.Version = Version;
+        api.Version = ReportedEtcdVersion;
         api.WaitsForCluster = true;
         api.RequestBytesMax = RequestBytesMax;
         api.ServesJson = _values.GetBool("enable-grpc-gateway");
         if (_values.GetDuration("watch-progress-notify-interval") is { Ticks: > 0 } progressInterval)
             api.WatchProgressInterval = TimeSpan.FromMilliseconds(Math.Clamp(progressInterval.TotalMilliseconds, 100, int.MaxValue));
-        api.LeaseTimeMin = LeaseTimeMin;
+        api.LeaseTimeMin = LeaseTtlMin;
         (api.QuotaBytes, api.EnforcesQuota) = (QuotaBytes, QuotaBytes > 0);
         api.MeasuresCallDurations = _values.GetText("metrics") == "extensive";
         api.LeaderLossPatience = 3 * ElectionTimeout;
         api.SlowRequestTime = _values.GetDuration("warning-apply-duration");
         api.SlowCallTime = _values.GetDuration("warning-unary-request-duration");
-        api.Name = Name;
+        api.Name = MemberName;
         api.TemporaryFolder = DataDirectory;
         foreach (string url in AdvertisedUrlResolver.ForClients(_values))
             api.ClientUrls.Add(url);
@@ -226,7 +226,7 @@ internal sealed class ServerSettings
         api.Jwt = AuthTokenFlagParser.Read(_values.GetText("auth-token"));
     }
 
-    private static string ReadVersion(FlagValues values)
+    private static string ReadReportedEtcdVersion(FlagValues values)
     {
         try
         {
@@ -244,11 +244,11 @@ internal sealed class ServerSettings
         string intendedPath = values.GetTextOrNull("data-dir") ?? $"{values.GetText("name")}.etcd";
         string literalPath = values.GetTextOrNull("data-dir") ?? values.YamlNullLiteralsByFlag.GetValueOrDefault("data-dir")
             ?? $"{values.YamlNullLiteralsByFlag.GetValueOrDefault("name") ?? values.GetText("name")}.etcd";
-        return !Directory.Exists(intendedPath) && Directories.DataDirectoryLayout.ContainsMember(literalPath) ? literalPath : intendedPath;
+        return !Directory.Exists(intendedPath) && Directories.DataDirectoryLayout.ContainsMemberData(literalPath) ? literalPath : intendedPath;
     }
 
     // Values that etcd also accepts but ignores.
-    private IEnumerable<(string, string)> IgnoredValues()
+    private IEnumerable<(string, string)> ValuesEtcdAlsoIgnores()
     {
         if (_values.GetNumber("bcrypt-cost") is < 4 or > 31)
             yield return ("--bcrypt-cost", "it must be 4 to 31");
@@ -266,7 +266,7 @@ internal sealed class ServerSettings
             if (_values.GetNumber(flag) < min)
                 throw new SettingsException($"--{flag} must be at least {min} (set to {_values.GetNumber(flag)})");
         }
-        if ((BackupFlagReader.Validate(_values)
+        if ((BackupFlagReader.FindLocationError(_values)
             ?? DirectoryFlags.Select(flag => LocalPathValidator.FindErrorUnlessExists($"--{flag}", _values.GetTextOrNull(flag)))
                 .FirstOrDefault(found => found is not null))
             is { } error)

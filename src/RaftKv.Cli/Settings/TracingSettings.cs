@@ -32,7 +32,7 @@ internal sealed record TracingSettings(Uri CollectorUrl, string ServiceName, str
     }
 
     /// <summary>Sends traces until the result is disposed of.</summary>
-    public IDisposable Start() => Sdk.CreateTracerProviderBuilder()
+    public IDisposable StartExportingTraces() => Sdk.CreateTracerProviderBuilder()
         .AddSource("RaftKv.*")
         .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(SamplingRatio)))
         .ConfigureResource(resource => resource.AddService(ServiceName, autoGenerateServiceInstanceId: false, serviceInstanceId: InstanceId))

@@ -29,11 +29,11 @@ internal sealed class BackupFolderCommands
 
     /// <summary>Verifies every file, and reports the revisions that can be restored.</summary>
     /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
-    public static void Verify(BackupSource source, string format, ToolOutput output, CancellationToken cancellationToken)
+    public static void Verify(BackupSource source, string format, CommandOutputWriter output, CancellationToken cancellationToken)
     {
-        string folder = source.Location;
+        string folder = source.PathOrUrl;
         BackupReport report = BackupReport.Examine(
-            BackupSource.CreateReader(BackupReader.ResolveTarget(folder, null), output, cancellationToken).WithKeys(source.Keys),
+            BackupSource.CreateReader(BackupReader.ResolveTarget(folder, null), output, cancellationToken).WithAdditionalKeys(source.Keys),
             (done, total) => output.ShowProgress("checking", done, total));
         JsonObject summary = new()
         {
@@ -47,15 +47,15 @@ internal sealed class BackupFolderCommands
             })]),
             ["defects"] = new JsonArray([.. report.Defects.Select(defect => JsonValue.Create(defect))]),
         };
-        output.Report(format, summary, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
+        output.WriteJsonOrLines(format, summary, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
             + $"{range.LastRevision}, saved from {FormatTime(range.FirstTime)} to {FormatTime(range.LastTime)}").Concat(report.Defects));
         if (report.Ranges.Count == 0)
             throw new IOException(
-                $"{UrlRedactor.Redact(folder)} is a directory, but it holds no backup to restore. Specify another folder or a snapshot file.");
+                $"{UrlRedactor.RedactAllUrls(folder)} is a directory, but it holds no backup to restore. Specify another folder or a snapshot file.");
         if (report.Defects.Count > 0)
         {
             throw new IOException(
-                $"{UrlRedactor.Redact(folder)} has missing files, damaged files, or files that need another encryption key. "
+                $"{UrlRedactor.RedactAllUrls(folder)} has missing files, damaged files, or files that need another encryption key. "
                 + "The listed revisions can be restored without those files.");
         }
     }
@@ -106,7 +106,7 @@ internal sealed class BackupFolderCommands
         return revision;
     }
 
-    public void AddTo(Command command)
+    public void AddOptionsTo(Command command)
     {
         command.Add(_revisionOption);
         command.Add(_timeOption);
@@ -114,14 +114,14 @@ internal sealed class BackupFolderCommands
     }
 
     /// <summary>Finds the restore point that the options select. Returns null if the source is a file.</summary>
-    public RestorePoint? FindRestorePoint(ParseResult parsed, BackupSource source, ToolOutput output, CancellationToken cancellationToken)
+    public RestorePoint? FindRestorePoint(ParseResult parsed, BackupSource source, CommandOutputWriter output, CancellationToken cancellationToken)
     {
         if (!source.IsFolder)
         {
             return Array.Find<Option>(
                 [_revisionOption, _timeOption, _historyOption], option => parsed.GetResult(option) is not null) is { } specifiedOption
                 ? throw new SettingsException(
-                    $"{specifiedOption.Name} applies only to a backup folder, but {source.Location} is not a backup folder; remove the option")
+                    $"{specifiedOption.Name} applies only to a backup folder, but {source.PathOrUrl} is not a backup folder; remove the option")
                 : null;
         }
         if (parsed.GetValue(_revisionOption) <= 0)
@@ -130,7 +130,7 @@ internal sealed class BackupFolderCommands
             throw new SettingsException("give either --revision or --time, not both");
         RestoreOptions options = new()
         {
-            Folder = source.Location,
+            Folder = source.PathOrUrl,
             Revision = parsed.GetValue(_revisionOption) ?? 0,
             Time = FlagValues.ParseTime(_timeOption.Name, parsed.GetValue(_timeOption)),
             History = parsed.GetValue(_historyOption),

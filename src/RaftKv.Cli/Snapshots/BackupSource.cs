@@ -12,16 +12,16 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
     private ExtractedBackupFile? _decryptedFile;
 
     /// <summary>A local path, or the URL of a folder.</summary>
-    public string Location => _decryptedFile?.Path ?? location;
+    public string PathOrUrl => _decryptedFile?.Path ?? location;
 
     public bool IsFolder => isFolder;
 
     public BackupKeyRing Keys => keys;
 
     /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
-    public static BackupSource Open(string pathOrUrl, BackupKeyRing keys, ToolOutput output, CancellationToken cancellationToken)
+    public static BackupSource Open(string pathOrUrl, BackupKeyRing keys, CommandOutputWriter output, CancellationToken cancellationToken)
     {
-        if (!BucketUrl.IsBucketUrl(pathOrUrl))
+        if (!BucketUrlResolver.IsBucketUrl(pathOrUrl))
         {
             if (Directory.Exists(pathOrUrl))
                 return new BackupSource(pathOrUrl, isFolder: true, keys);
@@ -29,7 +29,8 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
             return new BackupSource(pathOrUrl, isFolder: false, keys) { _decryptedFile = ExtractedBackupFile.Open(pathOrUrl, pathOrUrl, keys) };
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
-        if (BucketFile.FromUrl(pathOrUrl) is not { } file || CreateReader(BucketUrl.Open(pathOrUrl), output, cancellationToken).List().Count > 0)
+        if (BucketSnapshotFile.FromUrl(pathOrUrl) is not { } file
+            || CreateReader(BucketUrlResolver.CreateBackupTarget(pathOrUrl), output, cancellationToken).ListFileNames().Count > 0)
             return new BackupSource(pathOrUrl, isFolder: true, keys);
         RejectBackupChainFile(file.ToString(), file.Name, file.Folder.ToString);
         DirectoryInfo downloadFolder = ScratchFolder.Create("download");
@@ -50,10 +51,10 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
     }
 
     /// <summary>Reports the progress and the retries of a restore on the error stream.</summary>
-    public static RestoreReporter CreateReporter(ToolOutput output) =>
+    public static RestoreProgressReporter CreateReporter(CommandOutputWriter output) =>
         new(TimeProvider.System, step => output.WriteErrorLine($"The restore {step}."), output.WriteErrorLine);
 
-    public static BackupReader CreateReader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
+    public static BackupReader CreateReader(IBackupTarget target, CommandOutputWriter output, CancellationToken cancellationToken) =>
         new(target, TimeProvider.System, CreateReporter(output), cancellationToken);
 
     public void Dispose()

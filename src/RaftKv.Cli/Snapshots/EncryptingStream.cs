@@ -18,7 +18,7 @@ internal sealed class EncryptingStream(Stream file, BackupKey key) : SequentialS
         if (_isAlreadyEncrypted == true)
             file.Write(buffer);
         else
-            WriteAll(_encryptor.Add(buffer.ToArray()));
+            WriteAll(_encryptor.AppendContent(buffer.ToArray()));
     }
 
     /// <summary>Writes the end of the file. Without it, the file counts as truncated.</summary>

@@ -16,7 +16,7 @@ using Command = System.CommandLine.Command;
 namespace RaftKv.Cli.Snapshots;
 
 /// <summary><c>raftkv snapshot restore</c>: creates data directories for servers or applications from an etcd snapshot or from backups.</summary>
-internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions keys)
+internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOptions keys)
 {
     // Prevents an overflow when the existing and future revisions are added.
     private const long RevisionBumpMax = long.MaxValue / 2;
@@ -76,7 +76,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
     {
         Description = "required with --bump-revision: marks the earlier history as compacted",
     };
-    private readonly Option<string> _formatOption = ToolOutput.FormatOption();
+    private readonly Option<string> _formatOption = CommandOutputWriter.FormatOption();
 
     public Command Create()
     {
@@ -87,7 +87,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
             _skipHashCheckOption, _revisionBumpOption,
             _markCompactedOption, _formatOption,
         };
-        _backupFolderCommands.AddTo(command);
+        _backupFolderCommands.AddOptionsTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             ValidateFlags(parsed);
@@ -99,12 +99,14 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
             try
             {
                 (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_embeddedOption)
-                    ? RestoreApplications(parsed, source.Location, point)
-                    : point is not null ? RestoreServers(parsed, point)
-                    : (await RestoreServersAsync(parsed, source.Location, cancellationToken), null);
-                output.ReportDirectories(parsed.GetValue(_formatOption)!, "Restored", directories, revision, BackupFolderCommands.Describe(point));
+                    ? RestoreEmbeddedMembers(parsed, source.PathOrUrl, point)
+                    : point is not null ? RestoreServersFromPoint(parsed, point)
+                    : (await RestoreServersFromFileAsync(parsed, source.PathOrUrl, cancellationToken), null);
+                output.ReportWrittenDirectories(
+                    parsed.GetValue(_formatOption)!, "Restored", directories, revision, BackupFolderCommands.Describe(point));
             }
-            catch (RaftKvException failure) when (StoreBackupFile.IsStoreBackup(source.Location) && failure.InnerException is StorageCorruptException)
+            catch (RaftKvException failure) when (BackupFileDirectoryAdapter.IsStoreBackup(source.PathOrUrl)
+                && failure.InnerException is StorageCorruptException)
             {
                 throw new IOException(
                     $"{UrlRedactor.RedactUrl(parsed.GetValue(_fileArgument)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
@@ -132,11 +134,11 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
             throw new SettingsException("--node-id must be 1 or more");
     }
 
-    private (EtcdMemberInfo[] All, EtcdMemberInfo? Self) ReadServers(ParseResult parsed)
+    private (EtcdMemberInfo[] All, EtcdMemberInfo? Self) ParseServerMembers(ParseResult parsed)
     {
         EtcdMemberInfo[] members =
         [
-            .. InitialClusterFlags.Parse(parsed.GetValue(_initialClusterOption)!).Select(member => new EtcdMemberInfo
+            .. InitialClusterFlags.ParsePeerUrlsByName(parsed.GetValue(_initialClusterOption)!).Select(member => new EtcdMemberInfo
             {
                 Id = EtcdIds.Member(member.Value, parsed.GetValue(_clusterTokenOption)!),
                 Name = member.Key,
@@ -149,9 +151,9 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
         return (members, self);
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) RestoreServers(ParseResult parsed, RestorePoint point)
+    private (IReadOnlyList<string> Directories, long? Revision) RestoreServersFromPoint(ParseResult parsed, RestorePoint point)
     {
-        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
+        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ParseServerMembers(parsed);
         BackupFolderCommands.RejectSingleMemberRestore(_nameOption, self is not null && members.Length > 1);
         if (parsed.GetValue(_walDirectoryOption) is { } walDirectory)
             RestoredWalMover.Create(walDirectory, members.Length);
@@ -159,7 +161,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
         string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
         if (Array.Find(
             directories, directory =>
-                DataDirectoryLayout.ContainsMember(directory) || DataDirectoryLayout.IsStore(directory)) is { } occupiedDirectory)
+                DataDirectoryLayout.ContainsMemberData(directory) || DataDirectoryLayout.IsStore(directory)) is { } occupiedDirectory)
             throw new IOException($"{occupiedDirectory} holds the data of a member; specify a directory that does not exist yet.");
         long revision = 0;
         foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
@@ -174,15 +176,15 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
             options, parsed.GetValue(_revisionBumpOption)
                 ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
 
-    private async Task<IReadOnlyList<string>> RestoreServersAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
+    private async Task<IReadOnlyList<string>> RestoreServersFromFileAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
         string folder = parsed.GetValue(_dataDirectoryOption)!;
-        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
+        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ParseServerMembers(parsed);
         RestoredWalMover? walMover = parsed.GetValue(_walDirectoryOption) is { } logPath
             ? RestoredWalMover.Create(logPath, self is null ? members.Length : 1)
             : null;
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
-        using TemporaryEtcdSnapshot? convertedSnapshot = StoreBackupFile.IsStoreBackup(file)
+        using TemporaryEtcdSnapshot? convertedSnapshot = BackupFileDirectoryAdapter.IsStoreBackup(file)
             ? await TemporaryEtcdSnapshot.CreateAsync(file, cancellationToken)
             : null;
         using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(
@@ -196,7 +198,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
         return directories;
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) RestoreApplications(ParseResult parsed, string file, RestorePoint? point)
+    private (IReadOnlyList<string> Directories, long? Revision) RestoreEmbeddedMembers(ParseResult parsed, string file, RestorePoint? point)
     {
         string folder = parsed.GetValue(_dataDirectoryOption)!;
         long revisionBump = parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump;
@@ -207,10 +209,10 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions key
         if (members.Count > 0 && !members.ContainsKey(nodeIds[0]))
             throw new SettingsException($"--members has no member {nodeIds[0]}");
         string[] directories = [.. nodeIds.Select(member => nodeIds.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
-        if (Array.Find(directories, DataDirectoryLayout.ContainsMember) is { } occupiedDirectory)
+        if (Array.Find(directories, DataDirectoryLayout.ContainsMemberData) is { } occupiedDirectory)
             throw new IOException($"{occupiedDirectory} holds the data of a server; specify a directory that does not exist yet.");
         BackupFolderCommands.RejectSingleMemberRestore(_nodeIdOption, point is not null && nodeIds.Length < members.Count);
-        bool isBackup = point is null && StoreBackupFile.IsStoreBackup(file);
+        bool isBackup = point is null && BackupFileDirectoryAdapter.IsStoreBackup(file);
         using EtcdSnapshotFile? snapshot = isBackup || point is not null
             ? null
             : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipHashCheckOption), 0, (done, total) => output.ShowProgress("checking", done, total));

@@ -30,7 +30,7 @@ internal sealed class RestoredWalMover
         OwnerOnlyFiles.CreateDirectory(_walDirectory);
         foreach (string file in Directory.GetFiles(defaultWalPath))
         {
-            OwnerOnlyFiles.Write(Path.Combine(_walDirectory, Path.GetFileName(file)), File.ReadAllBytes(file));
+            OwnerOnlyFiles.WriteAtomically(Path.Combine(_walDirectory, Path.GetFileName(file)), File.ReadAllBytes(file));
             RetryingFileOperations.Delete(file);
         }
         OwnerOnlyFiles.FlushDirectory(defaultWalPath);

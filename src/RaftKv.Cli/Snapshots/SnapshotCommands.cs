@@ -15,7 +15,7 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary><c>raftkv snapshot</c>: the snapshot commands of etcd's tools, for both etcd snapshots and store backups.</summary>
 internal static class SnapshotCommands
 {
-    public static Command Create(ToolOutput output, ClusterConnectionOptions cluster, BackupKeyFileOptions keys) =>
+    public static Command Create(CommandOutputWriter output, ClusterConnectionOptions cluster, BackupKeyFileOptions keys) =>
         new("snapshot", "save, inspect and restore snapshots and backups")
         {
             CreateSaveCommand(output, cluster, keys),
@@ -23,7 +23,7 @@ internal static class SnapshotCommands
             new RestoreCommand(output, keys).Create(),
         };
 
-    private static Command CreateSaveCommand(ToolOutput output, ClusterConnectionOptions options, BackupKeyFileOptions keys)
+    private static Command CreateSaveCommand(CommandOutputWriter output, ClusterConnectionOptions options, BackupKeyFileOptions keys)
     {
         Argument<string> file = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
         Option<bool> serializableOption = new("--serializable")
@@ -31,7 +31,7 @@ internal static class SnapshotCommands
             Description = "applications: save the member's local copy; works without a quorum, but may be stale",
         };
         Command command = new("save", "save the data of a running member to a file") { file, serializableOption };
-        return options.Bind(keys.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
+        return options.AddOptionsAndAction(keys.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
             void ReportProgress(long done, long total) => output.ShowProgress("saving", done, total);
@@ -54,27 +54,27 @@ internal static class SnapshotCommands
                 throw new IOException(
                     $"{busy.Message}. A member with little memory computes one snapshot or hash at a time: try again later, or use another member.");
             }
-            output.Report(format, new JsonObject { ["file"] = path, ["bytes"] = bytes }, $"Snapshot saved at {path}");
+            output.WriteJsonOrLines(format, new JsonObject { ["file"] = path, ["bytes"] = bytes }, $"Snapshot saved at {path}");
         });
     }
 
     private static async Task<(string Location, long Bytes)> WriteAsync(
         string location, Func<FileStream, Task> fill, CancellationToken cancellationToken)
     {
-        if (BucketUrl.IsBucketUrl(location))
+        if (BucketUrlResolver.IsBucketUrl(location))
         {
-            BucketFile file = BucketFile.FromUrl(location)
-                ?? throw new SettingsException($"{UrlRedactor.Redact(location)} has no file name; end its path with a name, such as a.db");
+            BucketSnapshotFile file = BucketSnapshotFile.FromUrl(location)
+                ?? throw new SettingsException($"{UrlRedactor.RedactAllUrls(location)} has no file name; end its path with a name, such as a.db");
             return (file.ToString(), await file.UploadAsync(fill, cancellationToken).ConfigureAwait(false));
         }
         await AtomicFile.WriteAsync(location, fill).ConfigureAwait(false);
         return (location, new FileInfo(location).Length);
     }
 
-    private static Command CreateStatusCommand(ToolOutput output, BackupKeyFileOptions keys)
+    private static Command CreateStatusCommand(CommandOutputWriter output, BackupKeyFileOptions keys)
     {
         Argument<string> file = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
-        Option<string> formatOption = ToolOutput.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.FormatOption();
         Command command = new("status", "summarize a snapshot or a backup") { file, formatOption };
         command.SetAction((parsed, cancellationToken) => Task.Run(() =>
         {
@@ -84,12 +84,12 @@ internal static class SnapshotCommands
                 BackupFolderCommands.Verify(source, parsed.GetValue(formatOption)!, output, cancellationToken);
                 return;
             }
-            if (StoreBackupFile.IsStoreBackup(source.Location))
+            if (BackupFileDirectoryAdapter.IsStoreBackup(source.PathOrUrl))
             {
-                output.Write(parsed.GetValue(formatOption)!, VerifyBackup(source.Location, output));
+                output.Write(parsed.GetValue(formatOption)!, VerifyBackup(source.PathOrUrl, output));
                 return;
             }
-            using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(source.Location, requiresDigest: false);
+            using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(source.PathOrUrl, requiresDigest: false);
             EtcdSnapshotStatus status = snapshot.Examine();
             if (parsed.GetValue(formatOption) == "json")
             {
@@ -102,16 +102,16 @@ internal static class SnapshotCommands
                 });
                 return;
             }
-            output.WriteLine(string.Create(
+            output.WriteEscapedLine(string.Create(
                 CultureInfo.InvariantCulture, $"{status.Hash:x}, {status.Revision}, {status.TotalKeys}, {status.TotalBytes}"));
         }, cancellationToken));
         return keys.AddTo(command);
     }
 
     // Runs the same check as a restore.
-    private static JsonObject VerifyBackup(string backup, ToolOutput output)
+    private static JsonObject VerifyBackup(string backup, CommandOutputWriter output)
     {
-        using StoreBackupFile file = new(backup);
+        using BackupFileDirectoryAdapter file = new(backup);
         CheckReport report = StoreInspector.Check(file, progress => output.ShowProgress("checking", progress.Done, progress.Total));
         if (!report.IsClean)
             throw new IOException(

@@ -25,12 +25,12 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
 
     /// <summary>Takes over the files from an etcd or a restore, unless the store is newer.</summary>
     /// <exception cref="IOException">The files cannot be taken over, and were not changed. The message gives the reason.</exception>
-    public async Task RunAsync()
+    public async Task ImportUnlessStoreIsNewerAsync()
     {
         try
         {
             RequireServerDirectory();
-            LayoutMigration.Prepare(_dataDirectory);
+            DataDirectoryLayoutMigrator.RecoverInterruptedTakeover(_dataDirectory);
             if (!DataDirectoryLayout.IsStore(StorePath) ? EtcdDirectory.Exists(_dataDirectory) : !IsStoreNewerThanEtcd())
                 await TakeOverAsync().ConfigureAwait(false);
             MigrateLayout();
@@ -44,7 +44,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
     // Catches a wrong --data-dir. Otherwise an empty member would be bootstrapped next to the intended data.
     private void RequireServerDirectory()
     {
-        if (DataDirectoryLayout.ContainsMember(_dataDirectory))
+        if (DataDirectoryLayout.ContainsMemberData(_dataDirectory))
             return;
         if (DataDirectoryLayout.IsStore(_dataDirectory))
         {
@@ -52,7 +52,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
                 $"{_dataDirectory} is an application's data directory, not a server's; "
                 + "specify the server's data directory, or create one from a backup with raftkv snapshot restore.");
         }
-        if (Path.Combine(_dataDirectory, settings.Name) is var memberDirectory && DataDirectoryLayout.ContainsMember(memberDirectory))
+        if (Path.Combine(_dataDirectory, settings.MemberName) is var memberDirectory && DataDirectoryLayout.ContainsMemberData(memberDirectory))
             throw new IOException($"{_dataDirectory} holds no member, but {memberDirectory} does; use that as --data-dir.");
     }
 
@@ -69,7 +69,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
                 $"{StorePath} holds a member's data, but {MemberIdentityFile.Name} is missing; restore that file, or remove that store folder to "
                 + $"import etcd's data in {_etcdMemberPath} again.");
         }
-        if (EtcdFileChangeDetector.MatchOrigin(_dataDirectory, settings.LogDirectory) is not { } origin)
+        if (EtcdFileChangeDetector.GetOriginIfFilesUnchanged(_dataDirectory, settings.WalDirectory) is not { } origin)
             return false;
         if (origin != EtcdOrigin.Read(StorePath))
             origin.Write(StorePath);
@@ -78,8 +78,8 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
 
     private async Task TakeOverAsync()
     {
-        using EtcdDirectory source = EtcdDirectory.Open(_dataDirectory, settings.LogDirectory);
-        LayoutMigration.RequireStopped(StorePath);
+        using EtcdDirectory source = EtcdDirectory.Open(_dataDirectory, settings.WalDirectory);
+        DataDirectoryLayoutMigrator.RequireMemberStopped(StorePath);
         await RequireNoRunningEtcdPeerAsync(source).ConfigureAwait(false);
         log.Info("taking over the data of an etcd", ("data-dir", _dataDirectory), ("member-id", $"{source.Log.NodeId:x}"),
             ("cluster-id", $"{source.Log.ClusterId:x}"), ("last-entry", (long)source.Log.LastIndex));
@@ -93,12 +93,12 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
                 (currentOrigin with { State = recordedOrigin?.State }).Write(StorePath);
                 return;
             }
-            TakeoverStoreBuilder.RequireBelowQuota(summary, settings.QuotaBytes, settings.ActivatesFormats);
+            StoreFromEtcdFilesBuilder.RequireBelowQuota(summary, settings.QuotaBytes, settings.AutoActivatesFormats);
             MigrateLayout();
             if (Directory.Exists(StorePath))
-                ArchiveStore();
+                ArchiveSupersededStore();
             MakeLogFolder();
-            OwnerOnlyFiles.Move(_stagingPath, DataDirectoryLayout.StandardStorePath(_dataDirectory));
+            OwnerOnlyFiles.MoveDurably(_stagingPath, DataDirectoryLayout.StandardStorePath(_dataDirectory));
             log.Info("took over the data of an etcd; its files stay until raftkv discard-etcd removes them", ("etcd-files", _etcdMemberPath));
         }
         finally
@@ -112,10 +112,10 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         try
         {
             RemoveStagedStore();
-            EtcdSummary summary = TakeoverStoreBuilder.Build(
-                source, _stagingPath, settings.PeerUrlResolver.ListenAddresses[0], settings.LeaseTimeMin, settings.ActivatesFormats,
+            EtcdSummary summary = StoreFromEtcdFilesBuilder.Build(
+                source, _stagingPath, settings.PeerUrlResolver.ListenAddresses[0], settings.LeaseTtlMin, settings.AutoActivatesFormats,
                 count => log.Info("taking over versions of keys", ("count", count)));
-            EtcdOrigin origin = EtcdOrigin.Capture(_dataDirectory, EtcdOrigin.GetBackupFingerprint(source), StoreStateSummary.Of(summary));
+            EtcdOrigin origin = EtcdOrigin.FromCurrentFiles(_dataDirectory, EtcdOrigin.GetBackupFingerprint(source), StoreStateSummary.Of(summary));
             origin.Write(_stagingPath);
             return (origin, summary);
         }
@@ -133,8 +133,8 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         if (currentOrigin.Backup is not null)
             return currentOrigin.Backup != recordedOrigin?.Backup;
         await using OfflineStoreCopy storeCopy =
-            await OfflineStoreCopy.OpenAsync(StorePath, settings.LogDirectory, Path.Combine(_stagingPath + ".copies", "ours")).ConfigureAwait(false);
-        if (storeCopy.State == recordedOrigin?.State)
+            await OfflineStoreCopy.OpenAsync(StorePath, settings.WalDirectory, Path.Combine(_stagingPath + ".copies", "ours")).ConfigureAwait(false);
+        if (storeCopy.StateSummary == recordedOrigin?.State)
             return true;
         if (currentOrigin.State == recordedOrigin?.State || currentOrigin.State!.IsEmpty())
             return false;
@@ -142,33 +142,33 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
             await OfflineStoreCopy.OpenAsync(_stagingPath, null, Path.Combine(_stagingPath + ".copies", "theirs")).ConfigureAwait(false);
         if (await etcdCopy.IsContinuationOfAsync(storeCopy).ConfigureAwait(false))
             return true;
-        string logHint = WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is { } folder && Directory.Exists(folder)
-            ? $" and its log {folder} out of {settings.LogDirectory}"
+        string logHint = WalDirectoryLocator.GetPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder)
+            ? $" and its log {folder} out of {settings.WalDirectory}"
             : "";
-        string walDirFlag = settings.LogDirectory is null ? "" : $" --wal-dir={settings.LogDirectory}";
+        string walDirFlag = settings.WalDirectory is null ? "" : $" --wal-dir={settings.WalDirectory}";
         return await storeCopy.IsContinuationOfAsync(etcdCopy).ConfigureAwait(false) ? false : throw new IOException(
             $"both etcd and raftkv have written in {_dataDirectory}, and their changes cannot be merged: etcd is at revision "
-                + $"{etcdCopy.State.Revision}, raftkv at {storeCopy.State.Revision}. Make the same choice on all members. To keep etcd's data, move "
-                + $"{StorePath} out of {_dataDirectory}{logHint}; to keep raftkv's data, run raftkv discard-etcd --force "
+                + $"{etcdCopy.StateSummary.Revision}, raftkv at {storeCopy.StateSummary.Revision}. Make the same choice on all members. "
+                + $"To keep etcd's data, move {StorePath} out of {_dataDirectory}{logHint}; to keep raftkv's data, run raftkv discard-etcd --force "
                 + $"--data-dir={_dataDirectory}{walDirFlag}. Nothing was changed.");
     }
 
     // The old store becomes a data directory of its own, so that a server can still be started on it.
-    private void ArchiveStore()
+    private void ArchiveSupersededStore()
     {
         string timestamp = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
         string archivePath = Path.Combine(_dataDirectory, RollbackCopyFinder.SupersededFolderName, timestamp);
         OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberPath(archivePath));
-        OwnerOnlyFiles.Move(StorePath, DataDirectoryLayout.StandardStorePath(archivePath));
+        OwnerOnlyFiles.MoveDurably(StorePath, DataDirectoryLayout.StandardStorePath(archivePath));
         log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", archivePath));
-        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is { } folder && Directory.Exists(folder))
-            log.Warn("its log is set aside too", ("wal-dir", WalDirectoryLocator.ArchiveLog(folder, timestamp)));
+        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder))
+            log.Warn("its log is set aside too", ("wal-dir", WalDirectoryLocator.ArchiveSupersededLog(folder, timestamp)));
     }
 
     // The new store is built with its log inside. When it starts, it moves the log into this folder.
     private void MakeLogFolder()
     {
-        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is not { } folder)
+        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.WalDirectory) is not { } folder)
             return;
         try
         {
@@ -182,7 +182,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
 
     private void MigrateLayout()
     {
-        if (LayoutMigration.Run(_dataDirectory) is { } moveError)
+        if (DataDirectoryLayoutMigrator.MigrateIfLegacyLayout(_dataDirectory) is { } moveError)
         {
             log.Warn("the store cannot be moved into the folder member; to wipe or copy this member, use the whole data directory",
                 ("store", StorePath), ("error", moveError));

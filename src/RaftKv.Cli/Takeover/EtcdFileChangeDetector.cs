@@ -15,23 +15,23 @@ internal static class EtcdFileChangeDetector
 
     /// <summary>Whether etcd files exist that may be newer than the store.</summary>
     public static bool MayBeNewerThanStore(string dataDirectory, string? logDirectory) =>
-        File.Exists(DataDirectoryLayout.EtcdDatabasePath(dataDirectory)) && MatchOrigin(dataDirectory, logDirectory) is null;
+        File.Exists(DataDirectoryLayout.EtcdDatabasePath(dataDirectory)) && GetOriginIfFilesUnchanged(dataDirectory, logDirectory) is null;
 
     /// <summary>Returns the origin to record if the store was built from these files, otherwise null.</summary>
     /// <exception cref="IOException">It cannot be determined.</exception>
-    public static EtcdOrigin? MatchOrigin(string dataDirectory, string? logDirectory)
+    public static EtcdOrigin? GetOriginIfFilesUnchanged(string dataDirectory, string? logDirectory)
     {
         if (EtcdOrigin.Read(DataDirectoryLayout.StorePath(dataDirectory)) is { } recordedOrigin)
-            return recordedOrigin.RefreshIfUnchanged(dataDirectory);
+            return recordedOrigin.WithFileTimeIfUnchanged(dataDirectory);
         return DataDirectoryLayout.FindLegacyStorePath(dataDirectory) is { } storePath
             && DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory) is { } identityPath
-            ? InferOrigin(dataDirectory, logDirectory, storePath, identityPath)
+            ? InferOriginOfLegacyStore(dataDirectory, logDirectory, storePath, identityPath)
             : null;
     }
 
     // Handles a store in the old layout, which has no origin record. The store's content can prove that it was built from other etcd files.
     // Modification times are only a hint.
-    private static EtcdOrigin? InferOrigin(string dataDirectory, string? logDirectory, string storePath, string identityFile)
+    private static EtcdOrigin? InferOriginOfLegacyStore(string dataDirectory, string? logDirectory, string storePath, string identityFile)
     {
         bool isModified = IsModifiedAfterTakeover(
             DataDirectoryLayout.EtcdDatabasePath(dataDirectory), storePath, File.GetLastWriteTimeUtc(identityFile));
@@ -42,19 +42,19 @@ internal static class EtcdFileChangeDetector
         }
         catch (EtcdFileException) when (!isModified)
         {
-            return EtcdOrigin.Capture(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
+            return EtcdOrigin.FromCurrentFiles(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
         }
         using (source)
         {
             MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)!;
             // A takeover starts the store's log after the last entry that etcd knew to be committed.
-            ulong? logStart = ReadLogStart(storePath);
+            ulong? logStart = ReadIndexBeforeFirstEntry(storePath);
             if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || logStart < source.Known
                 || logStart > source.Log.LastIndex)
                 return null;
             string? backupFingerprint = EtcdOrigin.GetBackupFingerprint(source);
             if (!isModified || (backupFingerprint is null && logStart == source.Log.LastIndex))
-                return EtcdOrigin.Capture(dataDirectory, backupFingerprint, null);
+                return EtcdOrigin.FromCurrentFiles(dataDirectory, backupFingerprint, null);
             return backupFingerprint is null ? null : throw new IOException(
                 $"{DataDirectoryLayout.MemberPath(dataDirectory)} holds a restored backup that was written or copied after {storePath} was created. "
                 + $"To serve the backup, move {storePath} out of {dataDirectory}; to keep the current store, run raftkv discard-etcd --force.");
@@ -71,7 +71,7 @@ internal static class EtcdFileChangeDetector
     }
 
     // Returns the index just before the first entry of the store's log, or null if the first segment is gone.
-    private static ulong? ReadLogStart(string storePath)
+    private static ulong? ReadIndexBeforeFirstEntry(string storePath)
     {
         const string FirstSegmentName = "0000000000000000001.wal";
         using IStorageDirectory? log = OsDirectory.OpenExisting(Path.Combine(storePath, "wal"));

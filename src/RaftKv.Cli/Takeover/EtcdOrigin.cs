@@ -18,7 +18,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     private const string FileName = "etcd-origin.json";
 
     /// <summary>Describes the files as they are now.</summary>
-    public static EtcdOrigin Capture(string dataDirectory, string? backupFingerprint, StoreStateSummary? state)
+    public static EtcdOrigin FromCurrentFiles(string dataDirectory, string? backupFingerprint, StoreStateSummary? state)
     {
         FileInfo database = new(DataDirectoryLayout.EtcdDatabasePath(dataDirectory));
         return new EtcdOrigin(database.Length, database.LastWriteTimeUtc, Hash(database), backupFingerprint, state);
@@ -64,10 +64,11 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     }
 
     public void Write(string storePath) =>
-        OwnerOnlyFiles.Write(Path.Combine(storePath, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJsonContext.Default.EtcdOrigin));
+        OwnerOnlyFiles.WriteAtomically(
+            Path.Combine(storePath, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJsonContext.Default.EtcdOrigin));
 
     /// <summary>Returns this record with the database's current modification time if the database is unchanged, otherwise null.</summary>
-    public EtcdOrigin? RefreshIfUnchanged(string dataDirectory)
+    public EtcdOrigin? WithFileTimeIfUnchanged(string dataDirectory)
     {
         FileInfo database = new(DataDirectoryLayout.EtcdDatabasePath(dataDirectory));
         return database.Length == DatabaseBytes && (database.LastWriteTimeUtc == DatabaseTime || Hash(database) == DatabaseHash)

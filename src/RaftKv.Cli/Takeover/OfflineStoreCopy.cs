@@ -19,9 +19,9 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     private readonly string _folder;
     private readonly KeyValueStore _store;
 
-    private OfflineStoreCopy(string folder, KeyValueStore store, StoreStateSummary state) => (_folder, _store, State) = (folder, store, state);
+    private OfflineStoreCopy(string folder, KeyValueStore store, StoreStateSummary state) => (_folder, _store, StateSummary) = (folder, store, state);
 
-    public StoreStateSummary State { get; }
+    public StoreStateSummary StateSummary { get; }
 
     /// <summary>Copies a store and its log into a folder, and opens the copy. Leftovers of an interrupted call are removed first.</summary>
     public static async Task<OfflineStoreCopy> OpenAsync(string originalPath, string? logDirectory, string folder)
@@ -31,7 +31,8 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
         {
             DeleteFolder(folder);
             CopyFolder(originalPath, folder);
-            if (WalDirectoryLocator.Find(originalPath, logDirectory) is { } logPath && logPath != Path.GetFullPath(Path.Combine(originalPath, "wal")))
+            if (WalDirectoryLocator.FindForStoppedMember(originalPath, logDirectory) is { } logPath
+                && logPath != Path.GetFullPath(Path.Combine(originalPath, "wal")))
                 CopyFolder(logPath, Path.Combine(folder, "wal"));
             ForcedCluster forcedCluster = StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = folder }, ClusterName);
             store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
@@ -57,8 +58,8 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     /// <summary>Whether this store is a continuation of another: it once had the same state, and only keys have changed since.</summary>
     public async Task<bool> IsContinuationOfAsync(OfflineStoreCopy earlierCopy)
     {
-        long revision = earlierCopy.State.Revision;
-        if (revision > State.Revision || earlierCopy.State != State with { Revision = revision })
+        long revision = earlierCopy.StateSummary.Revision;
+        if (revision > StateSummary.Revision || earlierCopy.StateSummary != StateSummary with { Revision = revision })
             return false;
         try
         {

@@ -15,7 +15,7 @@ internal static class OfflineStoreOpener
             new KeyValueStoreOptions
             {
                 DataDirectory = DataDirectoryLayout.StorePath(dataDirectory),
-                LogDirectory = WalDirectoryLocator.Find(DataDirectoryLayout.StorePath(dataDirectory), logDirectory),
+                LogDirectory = WalDirectoryLocator.FindForStoppedMember(DataDirectoryLayout.StorePath(dataDirectory), logDirectory),
                 ClusterId = identity.StoreName,
                 NodeId = new NodeId(identity.NodeId),
                 Members = identity.GetInitialAddresses(),

@@ -12,13 +12,13 @@ namespace RaftKv.Cli.Takeover;
 internal sealed record StoreStateSummary(long Revision, string Users, string Members)
 {
     /// <summary>Whether no key or user was ever written.</summary>
-    public bool IsEmpty() => Revision <= 1 && Users == DescribeUsers(false, 1);
+    public bool IsEmpty() => Revision <= 1 && Users == FormatAuthState(false, 1);
 
     public static StoreStateSummary Of(EtcdSummary summary) => new(
         summary.Revision,
-        DescribeUsers(summary.IsAuthEnabled, summary.AuthRevision),
+        FormatAuthState(summary.IsAuthEnabled, summary.AuthRevision),
         string.Join("; ", summary.Members.OrderBy(member => member.Id)
             .Select(member => $"{member.Id:x} {string.Join(',', member.PeerUrls)}{(member.IsLearner ? " learner" : "")}")));
 
-    private static string DescribeUsers(bool isEnabled, long revision) => $"{(isEnabled ? "on" : "off")} {Math.Max(1, revision)}";
+    private static string FormatAuthState(bool isEnabled, long revision) => $"{(isEnabled ? "on" : "off")} {Math.Max(1, revision)}";
 }

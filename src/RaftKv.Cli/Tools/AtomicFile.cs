@@ -15,7 +15,7 @@ internal static class AtomicFile
                 await writeContent(file).ConfigureAwait(false);
                 OwnerOnlyFiles.Flush(file);
             }
-            OwnerOnlyFiles.Move(partialPath, path);
+            OwnerOnlyFiles.MoveDurably(partialPath, path);
         }
         finally
         {

@@ -47,8 +47,8 @@ internal static class CommandLineValidator
         Command command = parsed.CommandResult.Command;
         bool isSnapshotCommand = parsed.CommandResult.Parent is CommandResult { Command.Name: "snapshot" };
         string? ValidatePath(string name, string path) =>
-            isSnapshotCommand && name == "file" && BucketUrl.IsBucketUrl(path)
-                ? BucketUrl.Validate(name, path)
+            isSnapshotCommand && name == "file" && BucketUrlResolver.IsBucketUrl(path)
+                ? BucketUrlResolver.GetValidationError(name, path)
                 : LocalPathValidator.FindErrorUnlessExists(name, path);
         return command.Options.Concat<Symbol>(command.Arguments).Where(symbol => PathOptionNames.Contains(symbol.Name))
             .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? ValidatePath(symbol.Name, path.Value) : null)

@@ -38,7 +38,7 @@ public sealed class ClusterAdministration
     {
         MemberListRequest request = new() { Linearizable = !serializable };
         MemberListResponse response = await _callRunner.RunAsync(
-            serializable ? CallKind.LocalRead : CallKind.Read,
+            serializable ? CallRetryKind.LocalRead : CallRetryKind.Read,
             attempt => attempt.Endpoint.ClusterClient.MemberListAsync(request, attempt.Options).ResponseAsync,
             cancellationToken).ConfigureAwait(false);
         return [.. response.Members.Select(ToClusterMember)];
@@ -52,26 +52,26 @@ public sealed class ClusterAdministration
     {
         MemberAddRequest request = new() { PeerURLs = { peerUrl }, IsLearner = isLearner };
         MemberAddResponse addResponse = await _callRunner.RunAsync(
-            CallKind.Write, attempt => attempt.Endpoint.ClusterClient.MemberAddAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+            CallRetryKind.Write, attempt => attempt.Endpoint.ClusterClient.MemberAddAsync(request, attempt.Options).ResponseAsync, cancellationToken)
             .ConfigureAwait(false);
         return ToClusterMember(addResponse.Member);
     }
 
     /// <summary>Removes a member permanently.</summary>
     public async Task RemoveMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _callRunner.RunAsync(
-        CallKind.Write,
+        CallRetryKind.Write,
         attempt => attempt.Endpoint.ClusterClient.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Promotes a learner that has caught up to a voter.</summary>
     public async Task PromoteMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _callRunner.RunAsync(
-        CallKind.Write,
+        CallRetryKind.Write,
         attempt => attempt.Endpoint.ClusterClient.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Changes a member's peer URL.</summary>
     public async Task MoveMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken = default) => await _callRunner.RunAsync(
-        CallKind.RetryableWrite,
+        CallRetryKind.RetryableWrite,
         attempt =>
             attempt.Endpoint.ClusterClient.MemberUpdateAsync(
                 new MemberUpdateRequest { ID = id, PeerURLs = { peerUrl } }, attempt.Options).ResponseAsync,
@@ -88,7 +88,7 @@ public sealed class ClusterAdministration
                     + "elected.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
         MoveLeaderRequest request = new() { TargetID = id };
         await _callRunner.RunAsync(
-            CallKind.Write, attempt => attempt.Endpoint.MaintenanceClient.MoveLeaderAsync(request, attempt.Options).ResponseAsync, endpoint,
+            CallRetryKind.Write, attempt => attempt.Endpoint.MaintenanceClient.MoveLeaderAsync(request, attempt.Options).ResponseAsync, endpoint,
             cancellationToken)
             .ConfigureAwait(false);
     }
@@ -111,26 +111,27 @@ public sealed class ClusterAdministration
     public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
         FactsRequest request = new() { WithHashes = withHashes };
-        return (await CallExtensionAsync(
-            CallKind.LocalRead, attempt => attempt.Endpoint.FactsClient.CollectAsync(request, attempt.Options).ResponseAsync,
+        return (await CallRaftKvExtensionAsync(
+            CallRetryKind.LocalRead, attempt => attempt.Endpoint.FactsClient.CollectAsync(request, attempt.Options).ResponseAsync,
             "provides no diagnostic data",
             cancellationToken).ConfigureAwait(false)).Json;
     }
 
     /// <summary>Starts an erasure, and returns its progress as JSON.</summary>
-    internal async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, attempt => attempt.Endpoint.ErasuresClient.EraseAsync(new() { Force = isForced }, attempt.Options).ResponseAsync,
+    internal async Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken) => (await CallRaftKvExtensionAsync(
+        CallRetryKind.Write, attempt => attempt.Endpoint.ErasuresClient.EraseAsync(new() { Force = isForced }, attempt.Options).ResponseAsync,
         "cannot erase",
         cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Dismisses former members, and returns the progress of the last erasure as JSON.</summary>
-    internal async Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, attempt => attempt.Endpoint.ErasuresClient.DismissAsync(new() { Members = { memberIds } }, attempt.Options).ResponseAsync,
+    internal async Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken) => (await CallRaftKvExtensionAsync(
+        CallRetryKind.Write, attempt =>
+            attempt.Endpoint.ErasuresClient.DismissAsync(new() { Members = { memberIds } }, attempt.Options).ResponseAsync,
         "cannot dismiss former members", cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Returns the progress of the last erasure as JSON.</summary>
-    internal async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Read, static attempt => attempt.Endpoint.ErasuresClient.StatusAsync(new(), attempt.Options).ResponseAsync, "cannot erase",
+    internal async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => (await CallRaftKvExtensionAsync(
+        CallRetryKind.Read, static attempt => attempt.Endpoint.ErasuresClient.StatusAsync(new(), attempt.Options).ResponseAsync, "cannot erase",
         cancellationToken)
         .ConfigureAwait(false)).Json;
 
@@ -168,14 +169,15 @@ public sealed class ClusterAdministration
     {
         ArgumentNullException.ThrowIfNull(destination);
         EndpointConnection endpoint = await _callRunner.RunAsync(
-            CallKind.LocalRead, static attempt => Task.FromResult(attempt.Endpoint), cancellationToken)
+            CallRetryKind.LocalRead, static attempt => Task.FromResult(attempt.Endpoint), cancellationToken)
             .ConfigureAwait(false);
         try
         {
-            Metadata headers = (await _authenticator.GetHeadersAsync(endpoint, cancellationToken).ConfigureAwait(false)).LeaderOptionalMetadata;
+            Metadata headers = (await _authenticator.GetHeadersAfterLoginAsync(endpoint, cancellationToken).ConfigureAwait(false))
+                .LeaderOptionalMetadata;
             using AsyncServerStreamingCall<SnapshotResponse> call =
                 endpoint.MaintenanceClient.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
-            return await CopyAsync(call.ResponseStream, destination, progress, cancellationToken).ConfigureAwait(false);
+            return await CopyAndVerifySnapshotAsync(call.ResponseStream, destination, progress, cancellationToken).ConfigureAwait(false);
         }
         catch (RpcException error)
         {
@@ -185,7 +187,7 @@ public sealed class ClusterAdministration
     }
 
     // The last message is the SHA-256 of all earlier ones.
-    private static async Task<long> CopyAsync(
+    private static async Task<long> CopyAndVerifySnapshotAsync(
         IAsyncStreamReader<SnapshotResponse> parts, Stream destination, Action<long, long>? progress, CancellationToken cancellationToken)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -220,7 +222,8 @@ public sealed class ClusterAdministration
             if (!waits)
                 await endpoint.EnsureConnectedAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
             StatusResponse status = await _callRunner.RunAsync(
-                CallKind.LocalRead, attempt => attempt.Endpoint.MaintenanceClient.StatusAsync(new StatusRequest(), attempt.Options).ResponseAsync,
+                CallRetryKind.LocalRead, attempt =>
+                    attempt.Endpoint.MaintenanceClient.StatusAsync(new StatusRequest(), attempt.Options).ResponseAsync,
                 endpoint, cancellationToken).ConfigureAwait(false);
             return new EndPointStatus
             {
@@ -251,12 +254,13 @@ public sealed class ClusterAdministration
     }
 
     private async Task<AlarmResponse> SendAlarmRequestAsync(AlarmRequest request, CancellationToken cancellationToken) => await _callRunner.RunAsync(
-        CallKind.RetryableWrite, attempt => attempt.Endpoint.MaintenanceClient.AlarmAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+        CallRetryKind.RetryableWrite, attempt => attempt.Endpoint.MaintenanceClient.AlarmAsync(request, attempt.Options).ResponseAsync,
+        cancellationToken)
         .ConfigureAwait(false);
 
     // Makes a call that etcd's API does not have.
-    private async Task<T> CallExtensionAsync<T>(
-        CallKind kind, Func<CallAttempt, Task<T>> call, string limitation, CancellationToken cancellationToken)
+    private async Task<T> CallRaftKvExtensionAsync<T>(
+        CallRetryKind kind, Func<CallAttempt, Task<T>> call, string limitation, CancellationToken cancellationToken)
     {
         try
         {

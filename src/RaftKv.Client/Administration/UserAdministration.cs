@@ -106,5 +106,5 @@ public sealed class UserAdministration
         CallAsync(attempt => attempt.Endpoint.AuthClient.AuthDisableAsync(new AuthDisableRequest(), attempt.Options), cancellationToken);
 
     private async Task<T> CallAsync<T>(Func<CallAttempt, AsyncUnaryCall<T>> call, CancellationToken cancellationToken) =>
-        await _callRunner.RunAsync(CallKind.Write, attempt => call(attempt).ResponseAsync, cancellationToken).ConfigureAwait(false);
+        await _callRunner.RunAsync(CallRetryKind.Write, attempt => call(attempt).ResponseAsync, cancellationToken).ConfigureAwait(false);
 }

@@ -9,13 +9,13 @@ namespace RaftKv.Client.Calls;
 internal sealed class AsyncMutex(Scheduler scheduler)
 {
     // Completes when every earlier caller has released the lock or stopped waiting.
-    private Task _lastRelease = Task.CompletedTask;
+    private Task _earlierCallersReleased = Task.CompletedTask;
 
     /// <summary>Waits for the lock. Dispose of the result to release it.</summary>
     public async Task<IDisposable> AcquireAsync(CancellationToken cancellationToken)
     {
         Releaser releaser = new(scheduler);
-        Task previousRelease = Interlocked.Exchange(ref _lastRelease, releaser.Task);
+        Task previousRelease = Interlocked.Exchange(ref _earlierCallersReleased, releaser.Task);
         try
         {
             await previousRelease.WaitAsync(cancellationToken).ConfigureAwait(false);

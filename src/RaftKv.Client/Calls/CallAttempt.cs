@@ -4,7 +4,7 @@ using RaftKv.Client.Connections;
 namespace RaftKv.Client.Calls;
 
 /// <summary>The kind of a request, which determines whether it may be retried.</summary>
-internal enum CallKind : byte
+internal enum CallRetryKind : byte
 {
     /// <summary>A read that any member serves from its local state.</summary>
     LocalRead,

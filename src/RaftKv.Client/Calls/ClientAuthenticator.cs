@@ -10,7 +10,7 @@ namespace RaftKv.Client.Calls;
 /// </summary>
 internal sealed class ClientAuthenticator(string? user, string? password, bool hasCertificate, Scheduler scheduler)
 {
-    private readonly AsyncMutex _renewLock = new(scheduler);
+    private readonly AsyncMutex _tokenRenewalLock = new(scheduler);
     private AuthHeaders _headers = new(null);
     private volatile bool _isAuthDisabled;
 
@@ -19,13 +19,13 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
     /// <summary>
     /// Whether to log in before the first request. Otherwise a server would use the client certificate's identity, and never ask for a token.
     /// </summary>
-    public bool IsLoginRequired => hasCertificate && HasUser && !CurrentHeaders.HasToken && !_isAuthDisabled;
+    public bool MustLogInBeforeFirstRequest => hasCertificate && HasUser && !CurrentHeaders.HasToken && !_isAuthDisabled;
 
     /// <summary>The current request headers.</summary>
     public AuthHeaders CurrentHeaders => Volatile.Read(ref _headers);
 
     /// <summary>Returns the headers for a request that cannot be retried. It logs in first if there is a user but no token.</summary>
-    public async Task<AuthHeaders> GetHeadersAsync(EndpointConnection connection, CancellationToken cancellationToken)
+    public async Task<AuthHeaders> GetHeadersAfterLoginAsync(EndpointConnection connection, CancellationToken cancellationToken)
     {
         if (HasUser && !CurrentHeaders.HasToken)
         {
@@ -47,7 +47,7 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task RenewTokenAsync(AuthHeaders rejectedHeaders, EndpointConnection connection, CancellationToken cancellationToken)
     {
-        using IDisposable lockHandle = await _renewLock.AcquireAsync(cancellationToken).ConfigureAwait(false);
+        using IDisposable lockHandle = await _tokenRenewalLock.AcquireAsync(cancellationToken).ConfigureAwait(false);
         if (CurrentHeaders != rejectedHeaders)
             return;
         AuthenticateRequest request = new() { Name = user, Password = password };

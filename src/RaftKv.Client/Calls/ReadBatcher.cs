@@ -26,12 +26,12 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
     // After this time without progress, another request starts, so that a hung endpoint does not block all reads.
     private static readonly TimeSpan StallTimeout = TimeSpan.FromMilliseconds(100);
 
-    private readonly Scheduler _scheduler = Scheduler.Of(time);
+    private readonly Scheduler _scheduler = Scheduler.FromTimeProvider(time);
     private readonly Lock _lock = new();
     private readonly Queue<WaitingRead> _waitingReads = [];
     private int _inFlightCount;
-    private long _lastProgressAt;
-    private int _batchSizeMax = BatchSizeMax;
+    private long _lastProgressTimestamp;
+    private int _adaptiveBatchSizeMax = BatchSizeMax;
     private int _averageValueBytes;
 
     /// <summary>
@@ -69,11 +69,11 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         WaitingRead waitingRead;
         lock (_lock)
         {
-            bool isStuck = IsStuck(startedAt);
-            if (_inFlightCount < InFlightRequestsMax || _batchSizeMax == 0)
+            bool isStuck = IsPastStallTimeout(startedAt);
+            if (_inFlightCount < InFlightRequestsMax || _adaptiveBatchSizeMax == 0)
             {
                 _inFlightCount++;
-                _lastProgressAt = startedAt;
+                _lastProgressTimestamp = startedAt;
                 return null;
             }
             waitingRead = new WaitingRead(request, startedAt, _scheduler);
@@ -81,7 +81,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
             if (!isStuck)
                 return waitingRead;
             _inFlightCount++;
-            _lastProgressAt = startedAt;
+            _lastProgressTimestamp = startedAt;
         }
         StartBatchLoop();
         return waitingRead;
@@ -89,7 +89,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
 
     private void OnRequestCompleted()
     {
-        if (!TryReleaseSlot())
+        if (!TryReleaseInFlightSlot())
             StartBatchLoop();
     }
 
@@ -103,18 +103,18 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
             if (DequeueBatch() is { Count: > 0 } reads)
                 await SendBatchAsync(reads).ConfigureAwait(false);
         }
-        while (!TryReleaseSlot());
+        while (!TryReleaseInFlightSlot());
     }
 
     // Called when a request ends. Returns true, and releases the request's slot, if no batch should follow it.
-    private bool TryReleaseSlot()
+    private bool TryReleaseInFlightSlot()
     {
         lock (_lock)
         {
             long now = time.GetTimestamp();
             // More requests than the limit means that an extra one was started during a stall. It has taken over this request's slot.
-            bool isSurplusSlot = _inFlightCount > InFlightRequestsMax && !IsStuck(now);
-            _lastProgressAt = now;
+            bool isSurplusSlot = _inFlightCount > InFlightRequestsMax && !IsPastStallTimeout(now);
+            _lastProgressTimestamp = now;
             if (_waitingReads.Count > 0 && !isSurplusSlot)
                 return false;
             _inFlightCount--;
@@ -126,7 +126,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
     {
         lock (_lock)
         {
-            int countMax = Math.Clamp(TargetResponseBytes / Math.Max(1, _averageValueBytes), 1, Math.Max(1, _batchSizeMax));
+            int countMax = Math.Clamp(TargetResponseBytes / Math.Max(1, _averageValueBytes), 1, Math.Max(1, _adaptiveBatchSizeMax));
             List<WaitingRead> batch = [];
             while (batch.Count < countMax && _waitingReads.TryDequeue(out WaitingRead? read))
             {
@@ -137,7 +137,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         }
     }
 
-    private bool IsStuck(long now) => time.GetElapsedTime(_lastProgressAt, now) > StallTimeout;
+    private bool IsPastStallTimeout(long now) => time.GetElapsedTime(_lastProgressTimestamp, now) > StallTimeout;
 
     private async Task SendBatchAsync(List<WaitingRead> reads)
     {
@@ -147,11 +147,11 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         try
         {
             TxnResponse response = await callRunner.RunAsync(
-                CallKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, endpoint: null,
-                reads[0].StartedAt,
+                CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, endpoint: null,
+                reads[0].StartTimestamp,
                 CancellationToken.None).ConfigureAwait(false);
             long valueBytes = 0;
-            using DedicatedThread.SynchronizationContextScope schedulerScope = _scheduler.EnterContext();
+            using DedicatedThreadContext.SynchronizationContextScope schedulerScope = _scheduler.MarkCurrentThread();
             for (int index = 0; index < reads.Count; index++)
             {
                 RangeResponse rangeResponse = response.Responses[index].ResponseRange;
@@ -164,11 +164,11 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         catch (Exception error)
         {
             AdjustBatchLimits(error, reads.Count);
-            using DedicatedThread.SynchronizationContextScope schedulerScope = _scheduler.EnterContext();
+            using DedicatedThreadContext.SynchronizationContextScope schedulerScope = _scheduler.MarkCurrentThread();
             foreach (WaitingRead read in reads)
             {
                 if (error is RaftKvException { Error: RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy }
-                    && callRunner.IsPastRetryCutoff(read.StartedAt))
+                    && callRunner.IsPastRetryWindow(read.StartTimestamp))
                     read.TrySetException(error);
                 else
                     read.TrySetResult(null);
@@ -181,7 +181,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         if (error is InvalidRequestException { Error: RequestError.TooManyOperations })
         {
             lock (_lock)
-                _batchSizeMax = Math.Min(_batchSizeMax, count / 2);
+                _adaptiveBatchSizeMax = Math.Min(_adaptiveBatchSizeMax, count / 2);
         }
         else if (error is RaftKvException { Error: RaftKvError.AnswerTooLarge })
         {
@@ -191,7 +191,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
 
     private ValueTask<RangeResponse> SendSingleAsync(
         RangeRequest request, long startedAt, CancellationToken cancellationToken) => callRunner.RunAsync(
-        CallKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, endpoint: null, startedAt,
+        CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, endpoint: null, startedAt,
         cancellationToken);
 
     /// <summary>A read that waits for a batch. A null result means that it must be retried alone.</summary>
@@ -199,11 +199,11 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
     {
         public RangeRequest Request => request;
 
-        public long StartedAt => startedAt;
+        public long StartTimestamp => startedAt;
 
         public void Cancel(CancellationToken cancellationToken)
         {
-            using (scheduler.EnterContext())
+            using (scheduler.MarkCurrentThread())
                 TrySetCanceled(cancellationToken);
         }
     }

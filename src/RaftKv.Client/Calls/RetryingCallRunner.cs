@@ -19,10 +19,10 @@ internal sealed class RetryingCallRunner(
 {
     private const int TokenRenewalsMax = 3;
 
-    private readonly DeadlinePool _deadlinePool = new(time);
+    private readonly TimeoutTokenSourcePool _deadlinePool = new(time);
 
     // No attempt starts after this much of the timeout. The deadline would interrupt such an attempt, and leave its outcome unknown.
-    private readonly TimeSpan _retryCutoff = timeout * 0.95;
+    private readonly TimeSpan _retryWindow = timeout * 0.95;
 
     /// <summary>Sends a request, and retries it as its kind allows.</summary>
     /// <param name="kind">Determines whether the request may be retried.</param>
@@ -31,26 +31,26 @@ internal sealed class RetryingCallRunner(
     /// <exception cref="RpcException">
     /// The requested revision is unavailable: <see cref="RpcErrorClassifier.IsCompacted"/> or <see cref="RpcErrorClassifier.IsFutureRevision"/>.
     /// </exception>
-    public ValueTask<T> RunAsync<T>(CallKind kind, Func<CallAttempt, Task<T>> send, CancellationToken cancellationToken) =>
+    public ValueTask<T> RunAsync<T>(CallRetryKind kind, Func<CallAttempt, Task<T>> send, CancellationToken cancellationToken) =>
         RunAsync(kind, send, endpoint: null, cancellationToken);
 
-    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
+    /// <inheritdoc cref="RunAsync{T}(CallRetryKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
     /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
     /// <param name="endpoint">The only endpoint to use, or null for any.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public ValueTask<T> RunAsync<T>(
-        CallKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, CancellationToken cancellationToken) =>
+        CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, CancellationToken cancellationToken) =>
         RunAsync(kind, send, endpoint, time.GetTimestamp(), cancellationToken);
 
-    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
+    /// <inheritdoc cref="RunAsync{T}(CallRetryKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
     /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
     /// <param name="endpoint">The only endpoint to use, or null for any.</param>
     /// <param name="startedAt">The timestamp from which the timeout runs.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<T> RunAsync<T>(
-        CallKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, long startedAt, CancellationToken cancellationToken)
+        CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, long startedAt, CancellationToken cancellationToken)
     {
         bool mayHaveHappened = false;
         int tokenRenewals = 0;
@@ -59,19 +59,19 @@ internal sealed class RetryingCallRunner(
             cancellationToken.ThrowIfCancellationRequested();
             EndpointConnection connection = endpoint ?? balancer.NextConnection();
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
-            using DeadlinePool.Deadline deadline = _deadlinePool.StartDeadline(AttemptTimeout(kind, startedAt), cancellationToken);
+            using TimeoutTokenSourcePool.PooledTimeout deadline = _deadlinePool.StartDeadline(AttemptTimeout(kind, startedAt), cancellationToken);
             RpcException error;
             try
             {
                 if (stopping.IsCancellationRequested)
-                    throw ClosedError(mayHaveHappened, null);
+                    throw CreateClientClosedError(mayHaveHappened, null);
                 TimeSpan connectTimeout = endpoint is null ? balancer.ProbeTimeout : timeout;
-                if (!connection.IsConnected && kind != CallKind.LeaseRenewal)
+                if (!connection.IsConnected && kind != CallRetryKind.LeaseRenewal)
                     await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
-                if (authenticator.IsLoginRequired)
-                    headers = await authenticator.GetHeadersAsync(connection, deadline.Token).ConfigureAwait(false);
-                CallOptions options = new(
-                    kind == CallKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata, cancellationToken: deadline.Token);
+                if (authenticator.MustLogInBeforeFirstRequest)
+                    headers = await authenticator.GetHeadersAfterLoginAsync(connection, deadline.Token).ConfigureAwait(false);
+                Metadata metadata = kind == CallRetryKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata;
+                CallOptions options = new(metadata, cancellationToken: deadline.Token);
                 T response = await send(new CallAttempt(connection, options, mayHaveHappened)).ConfigureAwait(false);
                 connection.ResetBackoff();
                 metrics.RecordRequest(time, startedAt);
@@ -81,14 +81,15 @@ internal sealed class RetryingCallRunner(
             {
                 error = e;
             }
-            catch (Exception e) when (e is IOException or HttpRequestException || (e is OperationCanceledException && authenticator.IsLoginRequired))
+            catch (Exception e) when (e is IOException or HttpRequestException
+                || (e is OperationCanceledException && authenticator.MustLogInBeforeFirstRequest))
             {
                 // A broken stream does not always come with a status.
                 error = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
             }
             catch (ObjectDisposedException closed) when (stopping.IsCancellationRequested)
             {
-                throw ClosedError(mayHaveHappened, closed);
+                throw CreateClientClosedError(mayHaveHappened, closed);
             }
             cancellationToken.ThrowIfCancellationRequested();
             if (RpcErrorClassifier.IsCompacted(error) || RpcErrorClassifier.IsFutureRevision(error))
@@ -97,32 +98,32 @@ internal sealed class RetryingCallRunner(
             if (!mayHaveHappened && RpcErrorClassifier.AsInvalidRequest(error) is { } invalidRequestError)
                 throw invalidRequestError;
             RetryDecision decision = RpcErrorClassifier.Classify(error);
-            if (kind < CallKind.RetryableWrite || error is UnsentException)
+            if (kind < CallRetryKind.RetryableWrite || error is UnsentException)
                 decision = decision with { Outcome = WriteOutcome.NotApplied };
             mayHaveHappened = decision.LeavesOutcomeUnknown(mayHaveHappened);
             if (stopping.IsCancellationRequested)
-                throw ClosedError(mayHaveHappened, error);
-            metrics.RecordFailure(connection.Address, decision.Error);
+                throw CreateClientClosedError(mayHaveHappened, error);
+            metrics.RecordFailedAttempt(connection.Address, decision.Error);
             if (decision.Error is RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader)
                 connection.StartBackoff(DescribeFailure(error));
-            if (decision.Retry == Retry.WithNewToken && authenticator.HasUser && tokenRenewals++ < TokenRenewalsMax
+            if (decision.RetryMode == RetryMode.WithNewToken && authenticator.HasUser && tokenRenewals++ < TokenRenewalsMax
                 && await TryRenewTokenAsync(headers, connection, mayHaveHappened, deadline.Token).ConfigureAwait(false))
                 continue;
             TimeSpan retryDelay = balancer.RetryDelay(attempts);
-            if (!MayRetry(kind, decision, attempts, mayHaveHappened) || time.GetElapsedTime(startedAt) + retryDelay >= _retryCutoff)
+            if (!MayRetry(kind, decision, attempts, mayHaveHappened) || time.GetElapsedTime(startedAt) + retryDelay >= _retryWindow)
             {
                 RaftKvException failure = CreateException(connection, error, decision, mayHaveHappened);
                 metrics.RecordRequest(time, startedAt, failure.Outcome);
                 throw failure;
             }
-            await PauseAsync(retryDelay, cancellationToken).ConfigureAwait(false);
+            await DelayBeforeRetryAsync(retryDelay, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
-    public bool IsPastRetryCutoff(long startedAt) => time.GetElapsedTime(startedAt) >= _retryCutoff;
+    public bool IsPastRetryWindow(long startedAt) => time.GetElapsedTime(startedAt) >= _retryWindow;
 
-    private async Task PauseAsync(TimeSpan retryDelay, CancellationToken cancellationToken)
+    private async Task DelayBeforeRetryAsync(TimeSpan retryDelay, CancellationToken cancellationToken)
     {
         if (retryDelay == TimeSpan.Zero)
             return;
@@ -131,15 +132,16 @@ internal sealed class RetryingCallRunner(
     }
 
     // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs.
-    private TimeSpan AttemptTimeout(CallKind kind, long startedAt)
+    private TimeSpan AttemptTimeout(CallRetryKind kind, long startedAt)
     {
         TimeSpan remaining = timeout - time.GetElapsedTime(startedAt);
-        TimeSpan attemptTimeout = kind != CallKind.Write && balancer.Count > 1 ? remaining / 2 : remaining;
+        TimeSpan attemptTimeout = kind != CallRetryKind.Write && balancer.Count > 1 ? remaining / 2 : remaining;
         return attemptTimeout > TimeSpan.FromMilliseconds(1) ? attemptTimeout : TimeSpan.FromMilliseconds(1);
     }
 
-    private bool MayRetry(CallKind kind, RetryDecision decision, int attempts, bool mayHaveHappened) => (kind != CallKind.Write || !mayHaveHappened)
-        && (decision.Retry == Retry.Later || (decision.Retry == Retry.OnAnotherMember && attempts < balancer.Count));
+    private bool MayRetry(CallRetryKind kind, RetryDecision decision, int attempts, bool mayHaveHappened) => (kind != CallRetryKind.Write
+        || !mayHaveHappened)
+        && (decision.RetryMode == RetryMode.Later || (decision.RetryMode == RetryMode.OnAnotherMember && attempts < balancer.Count));
 
     // If logging in fails permanently, the request fails with that error.
     private async Task<bool> TryRenewTokenAsync(
@@ -150,7 +152,7 @@ internal sealed class RetryingCallRunner(
             await authenticator.RenewTokenAsync(rejectedHeaders, connection, cancellationToken).ConfigureAwait(false);
             return true;
         }
-        catch (RpcException error) when (RpcErrorClassifier.Classify(error).Retry != Retry.Never)
+        catch (RpcException error) when (RpcErrorClassifier.Classify(error).RetryMode != RetryMode.Never)
         {
             return true;
         }
@@ -185,7 +187,7 @@ internal sealed class RetryingCallRunner(
         : error.Status.DebugException is { } cause ? Innermost(cause).Message
         : error.Status.Detail;
 
-    private static RaftKvException ClosedError(bool mayHaveHappened, Exception? inner) =>
+    private static RaftKvException CreateClientClosedError(bool mayHaveHappened, Exception? inner) =>
         new("The client was closed.", mayHaveHappened ? WriteOutcome.Unknown : WriteOutcome.NotApplied, inner: inner) { Error = RaftKvError.Stopped };
 
     private static Exception Innermost(Exception cause) => cause.InnerException is { } inner ? Innermost(inner) : cause;

@@ -51,17 +51,17 @@ internal static class RpcErrorClassifier
         {
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => NoResponse,
             StatusCode.ResourceExhausted when IsResponseTooLarge(exception.Status.Detail) =>
-                new RetryDecision(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
+                new RetryDecision(RaftKvError.AnswerTooLarge, RetryMode.Never, WriteOutcome.Applied),
             // This status usually comes from a proxy's limit. The outcome is unknown, because the proxy may already have forwarded the request.
-            StatusCode.ResourceExhausted => new RetryDecision(RaftKvError.Busy, Retry.Later, WriteOutcome.Unknown),
+            StatusCode.ResourceExhausted => new RetryDecision(RaftKvError.Busy, RetryMode.Later, WriteOutcome.Unknown),
             StatusCode.InvalidArgument or StatusCode.NotFound or StatusCode.FailedPrecondition or StatusCode.OutOfRange =>
                 NotApplied(RaftKvError.Unspecified),
             StatusCode.Unauthenticated when exception.Status.Detail.StartsWith("tls: ", StringComparison.Ordinal) =>
-                NotApplied(RaftKvError.AccessDenied, Retry.OnAnotherMember),
+                NotApplied(RaftKvError.AccessDenied, RetryMode.OnAnotherMember),
             StatusCode.PermissionDenied or StatusCode.Unauthenticated => NotApplied(RaftKvError.AccessDenied),
             // The server is older, or does not serve this API.
-            StatusCode.Unimplemented => NotApplied(RaftKvError.Unspecified, Retry.OnAnotherMember),
-            _ => new RetryDecision(RaftKvError.Unspecified, Retry.Never, WriteOutcome.Unknown),
+            StatusCode.Unimplemented => NotApplied(RaftKvError.Unspecified, RetryMode.OnAnotherMember),
+            _ => new RetryDecision(RaftKvError.Unspecified, RetryMode.Never, WriteOutcome.Unknown),
         };
     }
 
@@ -74,10 +74,10 @@ internal static class RpcErrorClassifier
     private static RetryDecision ClassifyConnectionError(Exception cause) => cause switch
     {
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError, InnerException: AuthenticationException } =>
-            NotApplied(RaftKvError.Timeout, Retry.OnAnotherMember),
+            NotApplied(RaftKvError.Timeout, RetryMode.OnAnotherMember),
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError } or
             OperationCanceledException { InnerException: TimeoutException } =>
-            NotApplied(RaftKvError.Timeout, Retry.Later),
+            NotApplied(RaftKvError.Timeout, RetryMode.Later),
         _ => NoResponse,
     };
 }

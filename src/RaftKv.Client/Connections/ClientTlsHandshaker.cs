@@ -7,7 +7,8 @@ namespace RaftKv.Client.Connections;
 /// <summary>The client's TLS settings. The files are read for each connection, so that renewed certificates take effect.</summary>
 internal sealed class ClientTlsHandshaker(RaftKvClientOptions options)
 {
-    private readonly (string? Trusted, string? Certificate, string? Key) _files = (options.TrustedCaFile, options.CertificateFile, options.KeyFile);
+    private readonly (string? Trusted, string? Certificate, string? Key) _certificatePaths =
+        (options.TrustedCaFile, options.CertificateFile, options.KeyFile);
 
     /// <summary>Runs the TLS handshake. The result owns the connection. If the handshake fails, the connection is closed.</summary>
     /// <exception cref="AuthenticationException">The server is not trusted, or a file cannot be used; the message says why.</exception>
@@ -30,7 +31,8 @@ internal sealed class ClientTlsHandshaker(RaftKvClientOptions options)
     {
         try
         {
-            SslClientAuthenticationOptions tlsOptions = CertificateUtilities.CreateClientTlsOptions(_files.Trusted, _files.Certificate, _files.Key);
+            SslClientAuthenticationOptions tlsOptions = CertificateUtilities.CreateClientTlsOptions(
+                _certificatePaths.Trusted, _certificatePaths.Certificate, _certificatePaths.Key);
             (tlsOptions.TargetHost, tlsOptions.ApplicationProtocols) = (host, [SslApplicationProtocol.Http2]);
             return tlsOptions;
         }

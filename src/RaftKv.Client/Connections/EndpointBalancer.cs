@@ -11,7 +11,7 @@ internal sealed class EndpointBalancer(
         [.. addresses.Select(address => new EndpointConnection(address, options, channelFactory, time, log))];
 
     // A random start spreads clients that start together over the members.
-    private uint _roundRobinCounter = (uint)Scheduler.Of(time).NextRandom();
+    private uint _roundRobinCounter = (uint)Scheduler.FromTimeProvider(time).NextRandom();
 
     public int Count => _connections.Length;
 
@@ -49,8 +49,8 @@ internal sealed class EndpointBalancer(
     {
         if (failureCount % Count != 0)
             return TimeSpan.Zero;
-        double jitter = 0.5 + ((Scheduler.Of(time).NextRandom() & 1023) / 1024.0);
-        return Backoff.Delay(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1), failureCount / Count) * jitter;
+        double jitter = 0.5 + ((Scheduler.FromTimeProvider(time).NextRandom() & 1023) / 1024.0);
+        return Backoff.DelayAfterFailures(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1), failureCount / Count) * jitter;
     }
 
     public void Dispose()

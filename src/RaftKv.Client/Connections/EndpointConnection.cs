@@ -18,7 +18,7 @@ internal sealed class EndpointConnection : IDisposable
 
     private readonly ILogger _log;
     private readonly IGrpcChannel _channel;
-    private readonly IGrpcChannel _renewalChannel;
+    private readonly IGrpcChannel _leaseRenewalChannel;
     private readonly TimeProvider _time;
     private readonly TimeSpan _probeTimeout;
     private readonly Lock _lock = new();
@@ -26,7 +26,7 @@ internal sealed class EndpointConnection : IDisposable
     // The probe's failure, or null if it succeeded. The probe is discarded when a connection closes or a request gets no response.
     private volatile Task<Exception?>? _probeTask;
     private volatile bool _isDisposed;
-    private long _backoffStartedAt;
+    private long _backoffStartTimestamp;
     private long _failureCount;
 
     public EndpointConnection(Uri address, RaftKvClientOptions options, ChannelFactory channelFactory, TimeProvider time, ILogger log)
@@ -36,8 +36,8 @@ internal sealed class EndpointConnection : IDisposable
         _time = time;
         _probeTimeout = options.RequestTimeout;
         _channel = channelFactory(address, InvalidateProbe);
-        _renewalChannel = channelFactory(address, InvalidateProbe);
-        LeaseRenewalClient = new Lease.LeaseClient(_renewalChannel.Invoker);
+        _leaseRenewalChannel = channelFactory(address, InvalidateProbe);
+        LeaseRenewalClient = new Lease.LeaseClient(_leaseRenewalChannel.Invoker);
         CallInvoker invoker = _channel.Invoker;
         KvClient = new KV.KVClient(invoker);
         WritesClient = new Writes.WritesClient(invoker);
@@ -75,7 +75,7 @@ internal sealed class EndpointConnection : IDisposable
 
     /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
     public bool IsInBackoff => Volatile.Read(ref _failureCount) is > 0 and var failureCount
-        && _time.GetElapsedTime(Volatile.Read(ref _backoffStartedAt)) < Backoff.Delay(BackoffMin, BackoffMax, failureCount);
+        && _time.GetElapsedTime(Volatile.Read(ref _backoffStartTimestamp)) < Backoff.DelayAfterFailures(BackoffMin, BackoffMax, failureCount);
 
     /// <summary>Whether the server has responded on the current connection.</summary>
     public bool IsConnected => _probeTask is { IsCompletedSuccessfully: true, Result: null };
@@ -115,7 +115,7 @@ internal sealed class EndpointConnection : IDisposable
         if (IsInBackoff)
             return;
         long previousFailureCount = Volatile.Read(ref _failureCount);
-        Volatile.Write(ref _backoffStartedAt, _time.GetTimestamp());
+        Volatile.Write(ref _backoffStartTimestamp, _time.GetTimestamp());
         if (Interlocked.Exchange(ref _failureCount, previousFailureCount + 1) == 0)
             ClientLog.Rests(_log, Address, reason);
     }
@@ -124,7 +124,7 @@ internal sealed class EndpointConnection : IDisposable
     {
         _isDisposed = true;
         _channel.Dispose();
-        _renewalChannel.Dispose();
+        _leaseRenewalChannel.Dispose();
     }
 
     private static HttpRequestException NoResponseError() => new(HttpRequestError.ConnectionError, "The server did not respond before the deadline.");
@@ -147,7 +147,7 @@ internal sealed class EndpointConnection : IDisposable
     private async Task<Exception?> ProbeAsync()
     {
         // Yield first, because the caller holds the lock.
-        await new SchedulerYield(Scheduler.Of(_time));
+        await new SchedulerYieldAwaitable(Scheduler.FromTimeProvider(_time));
         using CancellationTokenSource timeout = new(_probeTimeout, _time);
         try
         {

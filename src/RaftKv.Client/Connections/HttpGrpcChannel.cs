@@ -14,11 +14,11 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
     private readonly ClientTlsHandshaker? _tlsHandshaker;
     private readonly Uri _probeAddress;
     private readonly TimeSpan _keepAliveTimeout;
-    private readonly Action _onClosed;
+    private readonly Action _onConnectionClosed;
 
     public HttpGrpcChannel(Uri address, RaftKvClientOptions options, Action onClosed)
     {
-        _onClosed = onClosed;
+        _onConnectionClosed = onClosed;
         _probeAddress = new Uri(address, "/grpc.health.v1.Health/Check");
         _tlsHandshaker = address.Scheme == Uri.UriSchemeHttps ? new ClientTlsHandshaker(options) : null;
         _keepAliveTimeout = options.KeepAliveInterval / 2;
@@ -34,10 +34,10 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             UseProxy = false,
         };
         _http = new HttpClient(new MessageSizeErrorRewriter(handler)) { Timeout = Timeout.InfiniteTimeSpan };
-        if (options.OperatorAccount is { } account)
-            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.ToolHeader, Uri.EscapeDataString(account));
-        if (options.OperatorCommand is { } command)
-            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CommandHeader, command);
+        if (options.OperatorOsAccount is { } account)
+            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliOperatorHeaderName, Uri.EscapeDataString(account));
+        if (options.CommandNameForAudit is { } command)
+            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliCommandHeaderName, command);
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
             // Pass an HttpClient. With a handler, the channel would manage connections itself, and back off for up to two minutes after a failure.
@@ -76,8 +76,8 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             ? [address]
             : await Dns.GetHostAddressesAsync(endPoint.Host, cancellationToken).ConfigureAwait(false);
         Socket socket = await ParallelSocketDialer.DialAsync(addresses, endPoint.Port, cancellationToken).ConfigureAwait(false);
-        TcpKeepalive.Enable(socket, _keepAliveTimeout);
-        CloseNotifyingStream plainStream = new(socket, _onClosed);
+        TcpKeepaliveConfigurator.Enable(socket, _keepAliveTimeout);
+        CloseNotifyingStream plainStream = new(socket, _onConnectionClosed);
         // Set up TLS here and not in the handler, which would keep using the certificates that it loaded at startup.
         return _tlsHandshaker is null
             ? plainStream

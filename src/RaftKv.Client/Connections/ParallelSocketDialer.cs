@@ -6,7 +6,7 @@ namespace RaftKv.Client.Connections;
 /// <summary>Connects to a server. If an address does not respond quickly, the next one is tried in parallel (RFC 8305).</summary>
 internal static class ParallelSocketDialer
 {
-    private static readonly TimeSpan AttemptDelay = TimeSpan.FromSeconds(0.25);
+    private static readonly TimeSpan DelayBeforeNextAddress = TimeSpan.FromSeconds(0.25);
 
     /// <exception cref="SocketException">All addresses failed, or there are none.</exception>
     public static async Task<Socket> DialAsync(IPAddress[] addresses, int port, CancellationToken cancellationToken)
@@ -21,7 +21,7 @@ internal static class ParallelSocketDialer
                 if (nextIndex < addresses.Length)
                     attempts.Add(ConnectAsync(new IPEndPoint(addresses[nextIndex++], port), cancellation.Token));
                 Task delayTask = Task.Delay(
-                    nextIndex < addresses.Length ? AttemptDelay : Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation.Token);
+                    nextIndex < addresses.Length ? DelayBeforeNextAddress : Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation.Token);
                 if (await Task.WhenAny([.. attempts, delayTask]).ConfigureAwait(false) is not Task<Socket> completedAttempt
                     || !attempts.Remove(completedAttempt))
                     continue;

@@ -13,7 +13,7 @@ internal static class EtcdErrorStatus
     public static readonly Status DuplicateKey = new(StatusCode.InvalidArgument, "etcdserver: duplicate key given in txn request");
     public static readonly Status UnknownAlarmAction = new(StatusCode.InvalidArgument, "etcdserver: unknown alarm action");
     public static readonly Status DowngradeTargetInvalid = new(StatusCode.InvalidArgument, "etcdserver: invalid downgrade target version");
-    public static readonly Status NoDowngrade = new(StatusCode.FailedPrecondition, "etcdserver: no inflight downgrade job");
+    public static readonly Status NoDowngradeInFlight = new(StatusCode.FailedPrecondition, "etcdserver: no inflight downgrade job");
     public static readonly Status InvalidSortOption = new(StatusCode.InvalidArgument, "etcdserver: invalid sort option");
     public static readonly Status Compacted = new(StatusCode.OutOfRange, "etcdserver: mvcc: required revision has been compacted");
     public static readonly Status FutureRevision = new(StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision");
@@ -22,23 +22,23 @@ internal static class EtcdErrorStatus
     public static readonly Status LeaseNotFound = new(StatusCode.NotFound, "etcdserver: requested lease not found");
 
     public static readonly Status LeaseExists = new(StatusCode.FailedPrecondition, "etcdserver: lease already exists");
-    public static readonly Status LeaseTooLong = new(StatusCode.OutOfRange, "etcdserver: too large lease TTL");
+    public static readonly Status LeaseTtlTooLarge = new(StatusCode.OutOfRange, "etcdserver: too large lease TTL");
 
     public static readonly Status SessionExpired = new(StatusCode.Unknown, "mutex: session is expired");
     public static readonly Status ElectionNoLeader = new(StatusCode.Unknown, "election: no leader");
     public static readonly Status ElectionNotLeader = new(StatusCode.Unknown, "election: not leader");
     public static readonly Status LeaderNotProvided = new(StatusCode.Unknown, "\"leader\" field must be provided");
 
-    public static readonly Status RootMissing = FailedPrecondition("root user does not exist");
+    public static readonly Status RootUserMissing = FailedPrecondition("root user does not exist");
     public static readonly Status RootWithoutRole = FailedPrecondition("root user does not have root role");
     public static readonly Status UserExists = FailedPrecondition("user name already exists");
-    public static readonly Status UserEmpty = new(StatusCode.InvalidArgument, "etcdserver: user name is empty");
+    public static readonly Status UserNameEmpty = new(StatusCode.InvalidArgument, "etcdserver: user name is empty");
     public static readonly Status UserNotFound = FailedPrecondition("user name not found");
     public static readonly Status RoleExists = FailedPrecondition("role name already exists");
     public static readonly Status RoleNotFound = FailedPrecondition("role name not found");
-    public static readonly Status RoleEmpty = new(StatusCode.InvalidArgument, "etcdserver: role name is empty");
+    public static readonly Status RoleNameEmpty = new(StatusCode.InvalidArgument, "etcdserver: role name is empty");
     public static readonly Status RoleNotGranted = FailedPrecondition("role is not granted to the user");
-    public static readonly Status PermissionMissing = new(StatusCode.InvalidArgument, "etcdserver: permission not given");
+    public static readonly Status PermissionNotProvided = new(StatusCode.InvalidArgument, "etcdserver: permission not given");
     public static readonly Status PermissionNotGranted = FailedPrecondition("permission is not granted to the role");
     public static readonly Status PermissionDenied = new(StatusCode.PermissionDenied, "etcdserver: permission denied");
     public static readonly Status AuthNotEnabled = FailedPrecondition("authentication is not enabled");
@@ -46,7 +46,7 @@ internal static class EtcdErrorStatus
         new(StatusCode.InvalidArgument, "etcdserver: authentication failed, invalid user ID or password");
     public static readonly Status NoPasswordUser =
         new(StatusCode.Unknown, "auth: authentication failed, password was given for no password user");
-    public static readonly Status HashNotBase64 =
+    public static readonly Status PasswordHashNotBase64 =
         new(StatusCode.InvalidArgument, "etcdserver: hashedPassword is not base64; encode the bcrypt hash in base64, or set password instead");
     public static readonly Status InvalidAuthManagement = new(StatusCode.InvalidArgument, "etcdserver: invalid auth management");
     public static readonly Status AuthRevisionOld = new(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old");

@@ -64,14 +64,14 @@ internal static class TxnRequestConverter
         _ => throw EtcdErrorStatus.KeyNotFound.ToException(),
     };
 
-    private static Operation Read(RangeRequest range) => Operation.Range(WireConverter.Range(range.Key, range.RangeEnd), ToOptions(range));
+    private static Operation Read(RangeRequest range) => Operation.Range(EtcdMessageConverter.Range(range.Key, range.RangeEnd), ToOptions(range));
 
     private static Operation Read(DeleteRangeRequest delete) =>
-        Operation.Delete(WireConverter.Range(delete.Key, delete.RangeEnd), new DeleteOptions { ReturnPrevious = delete.PrevKv });
+        Operation.Delete(EtcdMessageConverter.Range(delete.Key, delete.RangeEnd), new DeleteOptions { ReturnPrevious = delete.PrevKv });
 
     private static Compare Read(Wire.Compare compare)
     {
-        KeyRange keys = WireConverter.Range(compare.Key, compare.RangeEnd);
+        KeyRange keys = EtcdMessageConverter.Range(compare.Key, compare.RangeEnd);
         return compare.Target switch
         {
             Wire.Compare.Types.CompareTarget.Version => ToCompare(Compare.Version(keys), compare, compare.Version),

@@ -31,9 +31,9 @@ internal static class TxnResponseConverter
         ResponseHeader header = new() { Revision = result.Revision };
         return result switch
         {
-            PutResult put => new ResponseOp { ResponsePut = WireConverter.ToPutResponse(put, header) },
-            DeleteResult delete => new ResponseOp { ResponseDeleteRange = WireConverter.ToDeleteResponse(delete, header) },
-            RangeResult range => new ResponseOp { ResponseRange = WireConverter.Range(range, header) },
+            PutResult put => new ResponseOp { ResponsePut = EtcdMessageConverter.ToPutResponse(put, header) },
+            DeleteResult delete => new ResponseOp { ResponseDeleteRange = EtcdMessageConverter.ToDeleteResponse(delete, header) },
+            RangeResult range => new ResponseOp { ResponseRange = EtcdMessageConverter.Range(range, header) },
             TransactionResult nested => new ResponseOp { ResponseTxn = ToResponse(request.RequestTxn, nested, new ResponseHeader()) },
             _ => throw new UnreachableException(),
         };

@@ -23,7 +23,7 @@ internal static class ClientOptionBinder
 
     /// <summary>Sets an option.</summary>
     /// <returns>What is wrong, as the rest of a sentence that begins with the option's name; null on success.</returns>
-    public static string? Set(RaftKvClientOptions options, string name, string value)
+    public static string? SetOrGetError(RaftKvClientOptions options, string name, string value)
     {
         if (!Setters.TryGetValue(name, out Func<RaftKvClientOptions, string, string?>? setter))
             return $"is not a client option. The options are {string.Join(", ", Setters.Keys)}.";
@@ -46,7 +46,7 @@ internal static class ClientOptionBinder
 
     private static Func<RaftKvClientOptions, string, string?> SizeSetter(Action<RaftKvClientOptions, int> setter) => (options, value) =>
     {
-        if (!int.TryParse(SettingValueParser.ExpandSize(value), CultureInfo.InvariantCulture, out int bytes))
+        if (!int.TryParse(SettingValueParser.ExpandSizeSuffixToBytes(value), CultureInfo.InvariantCulture, out int bytes))
             return SettingValueParser.ExpectedSizeFormat;
         setter(options, bytes);
         return null;

@@ -16,7 +16,7 @@ internal static class ConnectionStringParser
     /// If <c>EndPoints</c> is a connection string, returns a copy of the options with its settings. Otherwise returns the options unchanged.
     /// </summary>
     /// <exception cref="RaftKvException">The connection string has an unknown option or an invalid value.</exception>
-    public static RaftKvClientOptions Resolve(RaftKvClientOptions options)
+    public static RaftKvClientOptions ExpandConnectionString(RaftKvClientOptions options)
     {
         string text = options.EndPoints.Trim();
         if (!text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
@@ -38,7 +38,7 @@ internal static class ConnectionStringParser
                 scheme = (SettingValueParser.ParseBool(value) ?? throw InvalidOptionsError("'tls' after the '?' must be true or false."))
                     ? "https://"
                     : "http://";
-            else if (ClientOptionBinder.Set(resolvedOptions, name, value) is { } error)
+            else if (ClientOptionBinder.SetOrGetError(resolvedOptions, name, value) is { } error)
                 throw InvalidOptionsError(MayContainPassword(query) ? RedactedOptionMessage : $"'{name}' after the '?' {error}");
         }
         resolvedOptions.EndPoints = string.Join(',', address.TrimEnd('/').Split(',').Select(endPoint => scheme + endPoint.Trim()));

@@ -6,9 +6,9 @@ namespace RaftKv.Client.Telemetry;
 /// <summary>The metrics of one client, under the meter <c>RaftKv.Client</c>. docs/operating/metrics.md describes each.</summary>
 internal sealed class ClientMetrics : IDisposable
 {
-    public const string Name = "RaftKv.Client";
+    public const string MeterName = "RaftKv.Client";
 
-    private readonly Meter _meter = new(Name);
+    private readonly Meter _meter = new(MeterName);
     private readonly Histogram<double> _requestDuration;
     private readonly Counter<long> _failureCounter;
     private readonly Counter<long> _watchStreamsStarted;
@@ -41,11 +41,12 @@ internal sealed class ClientMetrics : IDisposable
     }
 
     /// <summary>Counts a failed attempt. The request may still succeed at another endpoint.</summary>
-    public void RecordFailure(string endPoint, RaftKvError error) =>
+    public void RecordFailedAttempt(string endPoint, RaftKvError error) =>
         _failureCounter.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
 
     /// <summary>Counts a new watch stream.</summary>
-    public void RecordStreamStarted(string endPoint) => _watchStreamsStarted.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
+    public void RecordWatchStreamStarted(string endPoint) =>
+        _watchStreamsStarted.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
 
     /// <summary>Adjusts the number of active watches.</summary>
     public void AddActiveWatches(int delta) => Interlocked.Add(ref _activeWatchCount, delta);

@@ -12,7 +12,8 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
     private const long BroadcastWatchId = -1;
 
     // Between two writes, this holds at most one create and one cancel request per watch.
-    private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly Channel<WatchRequest> _outgoingRequests = Channel.CreateUnbounded<WatchRequest>(
+        new UnboundedChannelOptions { SingleReader = true });
     private readonly Dictionary<long, RemoteWatch> _watches = [];
 
     // The pending create requests. A rejection carries no watch ID, so responses are matched by their order.
@@ -20,32 +21,32 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
     private long _lastWatchId;
 
     /// <summary>The requests to send.</summary>
-    public ChannelReader<WatchRequest> Requests => _requests.Reader;
+    public ChannelReader<WatchRequest> OutgoingRequests => _outgoingRequests.Reader;
 
     /// <summary>Creates the watch at the server, from the next revision that it needs.</summary>
     public void CreateWatch(RemoteWatch watch)
     {
-        watch.Id = ++_lastWatchId;
-        _watches.Add(watch.Id, watch);
-        _pendingCreateIds.Enqueue(watch.Id);
-        _requests.Writer.TryWrite(new WatchRequest { CreateRequest = watch.BuildCreateRequest(watch.Id) });
+        watch.IdOnCurrentStream = ++_lastWatchId;
+        _watches.Add(watch.IdOnCurrentStream, watch);
+        _pendingCreateIds.Enqueue(watch.IdOnCurrentStream);
+        _outgoingRequests.Writer.TryWrite(new WatchRequest { CreateRequest = watch.BuildCreateRequest(watch.IdOnCurrentStream) });
     }
 
     /// <summary>Cancels the watch at the server. Responses that are still in flight for it are ignored.</summary>
     public void CancelWatch(RemoteWatch watch)
     {
-        if (_watches.Remove(watch.Id))
-            _requests.Writer.TryWrite(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watch.Id } });
-        watch.Id = 0;
+        if (_watches.Remove(watch.IdOnCurrentStream))
+            _outgoingRequests.Writer.TryWrite(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watch.IdOnCurrentStream } });
+        watch.IdOnCurrentStream = 0;
     }
 
     /// <summary>Completes the request queue.</summary>
-    public void Close() => _requests.Writer.TryComplete();
+    public void Close() => _outgoingRequests.Writer.TryComplete();
 
     /// <summary>Routes a response to its watch.</summary>
     /// <returns>A watch that has ended or that needs a stream with a new token, otherwise null.</returns>
     /// <exception cref="RpcException">The token has expired, and no earlier watch runs on this stream.</exception>
-    public (RemoteWatch Watch, bool NeedsToken)? Handle(WatchResponse response)
+    public (RemoteWatch Watch, bool NeedsToken)? RouteResponseToWatch(WatchResponse response)
     {
         long id = response.WatchId;
         if (response.Created)
@@ -58,7 +59,7 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
         {
             // Progress applies only to the watches that the server had created when it sent the notification.
             long firstPendingId = _pendingCreateIds.TryPeek(out long oldestId) ? oldestId : long.MaxValue;
-            foreach (RemoteWatch createdWatch in _watches.Values.Where(createdWatch => createdWatch.Id < firstPendingId))
+            foreach (RemoteWatch createdWatch in _watches.Values.Where(createdWatch => createdWatch.IdOnCurrentStream < firstPendingId))
                 createdWatch.Receive(response);
             return null;
         }
@@ -67,7 +68,7 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
         if (response.Canceled)
             return (watch, !TryEndWatch(watch, response));
         watch.Receive(response);
-        if (watch.IsFull)
+        if (watch.IsBufferFull)
         {
             CancelWatch(watch);
             if (!watch.Pause())
@@ -79,12 +80,12 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
     // Returns false if the watch can continue with a new token.
     private bool TryEndWatch(RemoteWatch watch, WatchResponse response)
     {
-        long id = watch.Id;
+        long id = watch.IdOnCurrentStream;
         _watches.Remove(id);
-        watch.Id = 0;
+        watch.IdOnCurrentStream = 0;
         if (response.CompactRevision > 0)
         {
-            watch.End(new CompactedException(watch.NextRevision, response.CompactRevision));
+            watch.End(new CompactedException(watch.NextRevisionToBuffer, response.CompactRevision));
             return true;
         }
         // Such as "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
@@ -92,7 +93,7 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
         string text = reason[(reason.LastIndexOf("desc = ", StringComparison.Ordinal) is >= 0 and var start ? start + "desc = ".Length : 0)..];
         RpcException rejection = new(new Status(StatusCode.FailedPrecondition, text));
         RetryDecision decision = RpcErrorClassifier.Classify(rejection);
-        if (decision.Retry == Retry.WithNewToken)
+        if (decision.RetryMode == RetryMode.WithNewToken)
             return _watches.Keys.Any(earlier => earlier < id) ? false : throw rejection;
         watch.End(RetryingCallRunner.CreateException(connection, rejection, decision, mayHaveHappened: false));
         return true;

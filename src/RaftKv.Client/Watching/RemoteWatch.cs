@@ -14,21 +14,21 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     private readonly EtcdKeyRange _wireRange = EtcdKeyRange.Of(range);
     private readonly List<WatchEvent> _pendingEvents = [];
 
-    // Bounded by _readyBytes: when the buffer is full, the watch is canceled at the server.
-    private readonly Channel<(WatchBatch Batch, long Bytes)> _readyBatches =
+    // Bounded by _bufferedBytes: when the buffer is full, the watch is canceled at the server.
+    private readonly Channel<(WatchBatch Batch, long Bytes)> _bufferedBatches =
         Channel.CreateUnbounded<(WatchBatch, long)>(new UnboundedChannelOptions { SingleReader = true });
 
-    private long _readyBytes;
+    private long _bufferedBytes;
     private int _isPaused;
 
     /// <summary>The first revision that has not been queued for the consumer.</summary>
-    public long NextRevision { get; private set; } = startRevision;
+    public long NextRevisionToBuffer { get; private set; } = startRevision;
 
     /// <summary>The watch's ID on the current stream, or 0 if no server has the watch.</summary>
-    public long Id { get; set; }
+    public long IdOnCurrentStream { get; set; }
 
     /// <summary>Whether the buffer is full, so that the watch must pause.</summary>
-    public bool IsFull => Volatile.Read(ref _readyBytes) > bufferBytes;
+    public bool IsBufferFull => Volatile.Read(ref _bufferedBytes) > bufferBytes;
 
     /// <summary>Whether the watch is paused until the consumer has caught up.</summary>
     public bool IsPaused => Volatile.Read(ref _isPaused) != 0;
@@ -42,7 +42,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
         {
             Key = _wireRange.Key,
             RangeEnd = _wireRange.End,
-            StartRevision = NextRevision,
+            StartRevision = NextRevisionToBuffer,
             WatchId = id,
             PrevKv = options.IncludePrevious,
             Fragment = true,
@@ -61,31 +61,31 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     {
         if (response.Events.Count == 0)
         {
-            if (response.Header.Revision < NextRevision || _pendingEvents.Count > 0)
+            if (response.Header.Revision < NextRevisionToBuffer || _pendingEvents.Count > 0)
                 return;
             if (options.ReportsProgress)
                 Deliver([], response.Header.Revision, 0);
-            NextRevision = response.Header.Revision + 1;
+            NextRevisionToBuffer = response.Header.Revision + 1;
             return;
         }
         foreach (Event change in response.Events)
         {
-            if (change.Kv.ModRevision >= NextRevision)
-                _pendingEvents.Add(ResultMapper.ToWatchEvent(change));
+            if (change.Kv.ModRevision >= NextRevisionToBuffer)
+                _pendingEvents.Add(EtcdResponseMapper.ToWatchEvent(change));
         }
         if (_pendingEvents.Count > 0)
             DeliverCompleteRevisions(isLastRevisionComplete: !response.Fragment);
     }
 
     /// <summary>Ends the watch. The consumer first receives the batches that are already queued.</summary>
-    public void End(Exception reason) => _readyBatches.Writer.TryComplete(reason);
+    public void End(Exception reason) => _bufferedBatches.Writer.TryComplete(reason);
 
     /// <summary>Marks the watch as paused until the consumer has caught up.</summary>
     /// <returns>False if the consumer has already caught up and may have missed the flag. The caller must then resume the watch.</returns>
     public bool Pause()
     {
         Interlocked.Exchange(ref _isPaused, 1);
-        return Interlocked.Read(ref _readyBytes) > 0 || !TryResume();
+        return Interlocked.Read(ref _bufferedBytes) > 0 || !TryResume();
     }
 
     /// <summary>Clears the paused flag. Returns true if this call cleared it.</summary>
@@ -99,14 +99,14 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (_readyBatches.Reader.TryRead(out (WatchBatch Batch, long Bytes) readyBatch))
+            if (_bufferedBatches.Reader.TryRead(out (WatchBatch Batch, long Bytes) readyBatch))
             {
-                Interlocked.Add(ref _readyBytes, -readyBatch.Bytes);
+                Interlocked.Add(ref _bufferedBytes, -readyBatch.Bytes);
                 return readyBatch.Batch;
             }
             if (TryResume())
                 resume(this);
-            await _readyBatches.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false);
+            await _bufferedBatches.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -117,7 +117,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
         long bytes = 0;
         for (int index = 0; index < _pendingEvents.Count; index++)
         {
-            bytes += Size(_pendingEvents[index]);
+            bytes += EventBytes(_pendingEvents[index]);
             bool isLast = index + 1 == _pendingEvents.Count;
             bool isRevisionComplete = isLast ? isLastRevisionComplete : _pendingEvents[index + 1].Revision != _pendingEvents[index].Revision;
             if (!isRevisionComplete || (!isLast && bytes < options.BatchBytesMax))
@@ -132,10 +132,11 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     {
         // Add one byte, so that progress batches without events also fill the buffer.
         bytes++;
-        Interlocked.Add(ref _readyBytes, bytes);
-        _readyBatches.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, bytes));
-        NextRevision = revision + 1;
+        Interlocked.Add(ref _bufferedBytes, bytes);
+        _bufferedBatches.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, bytes));
+        NextRevisionToBuffer = revision + 1;
     }
 
-    private static long Size(WatchEvent change) => change.Key.Length + (change.Current?.Value.Length ?? 0) + (change.Previous?.Value.Length ?? 0);
+    private static long EventBytes(WatchEvent change) =>
+        change.Key.Length + (change.Current?.Value.Length ?? 0) + (change.Previous?.Value.Length ?? 0);
 }

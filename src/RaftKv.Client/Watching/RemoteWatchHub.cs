@@ -18,8 +18,8 @@ internal sealed class RemoteWatchHub(
 {
     // Also guards the groups and their watches.
     private readonly Lock _lock = new();
-    private readonly Dictionary<RemoteWatch, RemoteWatchGroup> _groupByWatch = [];
-    private readonly List<RemoteWatchGroup> _groups = [];
+    private readonly Dictionary<RemoteWatch, SharedStreamWatchGroup> _groupByWatch = [];
+    private readonly List<SharedStreamWatchGroup> _groups = [];
     private readonly TaskCompletionSource _closedSignal = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Delivers the changes of a range.</summary>
@@ -73,7 +73,7 @@ internal sealed class RemoteWatchHub(
             if (_groups is not [.., { IsDraining: false }])
             {
                 _groups.RemoveAll(group => group.HasEnded);
-                _groups.Add(new RemoteWatchGroup(_lock, balancer, authenticator, metrics, log, reassign: AddToGroup, stopping));
+                _groups.Add(new SharedStreamWatchGroup(_lock, balancer, authenticator, metrics, log, reassign: AddToGroup, stopping));
             }
             (_groupByWatch[watch] = _groups[^1]).Add(watch);
         }
@@ -83,7 +83,7 @@ internal sealed class RemoteWatchHub(
     {
         lock (_lock)
         {
-            if (_groupByWatch.Remove(watch, out RemoteWatchGroup? group))
+            if (_groupByWatch.Remove(watch, out SharedStreamWatchGroup? group))
                 group.Remove(watch);
         }
     }

@@ -10,18 +10,19 @@ namespace RaftKv.Client.Writing;
 /// <summary>Tells the servers which keys are cache entries, so that replaced and removed entries leave the history.</summary>
 internal sealed class CachePrefixDeclarer(RetryingCallRunner callRunner, TimeProvider time, ILogger log)
 {
-    private readonly CachePrefixTracker _prefixTracker = new(time);
+    private readonly DeclaredCachePrefixTracker _prefixTracker = new(time);
 
     /// <summary>Declares the put's key prefix if necessary. If the servers reject the declaration, the put is still sent.</summary>
-    public async ValueTask BeforePutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
+    public async ValueTask DeclarePrefixIfNeededAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
         if (_prefixTracker.FindUndeclaredPrefix(key, value, options) is not { } prefix)
             return;
         DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
         // Send the declaration as a read: it is safe to retry, and if it fails, the caller's put was definitely not applied.
-        if (await callRunner.RunAsync(CallKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
+        if (await callRunner.RunAsync(CallRetryKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
             _prefixTracker.MarkDeclared(prefix);
-        else if (_prefixTracker.RecordRefusal())
+        else if (_prefixTracker.RecordDeclarationRefused())
             ClientLog.CacheStaysInHistory(log, refusal);
     }
 
@@ -33,7 +34,7 @@ internal sealed class CachePrefixDeclarer(RetryingCallRunner callRunner, TimePro
             return null;
         }
         catch (RpcException failed) when (failed.Status.DebugException is null
-            && RpcErrorClassifier.Classify(failed).Retry is Retry.Never or Retry.OnAnotherMember)
+            && RpcErrorClassifier.Classify(failed).RetryMode is RetryMode.Never or RetryMode.OnAnotherMember)
         {
             return failed.Status.Detail;
         }

@@ -11,19 +11,20 @@ namespace RaftKv.Client.Writing;
 internal sealed class ClientWriteStream
 {
     /// <summary>The maximum size of a streamed write.</summary>
-    public const int WriteBytesMax = 16 * 1024;
+    public const int StreamedWriteBytesMax = 16 * 1024;
 
     /// <summary>The smallest response limit that allows streaming, because one response carries the results of many writes.</summary>
-    public const int ResponseLimitBytesMin = 1024 * 1024;
+    public const int RequiredResponseLimitBytes = 1024 * 1024;
 
     // The maximum overhead of a write in a message, including its ID.
-    private const int FramingBytes = 24;
+    private const int FramingBytesPerWriteMax = 24;
 
     // The queue is bounded indirectly: each write holds a session slot, and a stalled endpoint gets no new writes. The sender wakes on the caller's
     // thread, and immediately moves to the scheduler.
-    private readonly Channel<StreamedWrite> _sendQueue = Channel.CreateUnbounded<StreamedWrite>(new() { AllowSynchronousContinuations = true });
+    private readonly Channel<StreamedWriteAttempt> _sendQueue = Channel.CreateUnbounded<StreamedWriteAttempt>(
+        new() { AllowSynchronousContinuations = true });
     private readonly Scheduler _scheduler;
-    private readonly Dictionary<long, StreamedWrite> _inFlightWrites = [];
+    private readonly Dictionary<long, StreamedWriteAttempt> _inFlightWrites = [];
     private readonly Lock _lock = new();
     private readonly int _timeoutMs;
     private volatile bool _isClosed;
@@ -49,7 +50,7 @@ internal sealed class ClientWriteStream
     public bool IsClosed => _isClosed;
 
     /// <summary>Queues a write; false when the stream is closed.</summary>
-    public bool TrySend(StreamedWrite write) => _sendQueue.Writer.TryWrite(write);
+    public bool TryEnqueue(StreamedWriteAttempt write) => _sendQueue.Writer.TryWrite(write);
 
     /// <summary>Stops accepting writes. The stream ends when the pending writes have their results.</summary>
     public void Close()
@@ -80,11 +81,11 @@ internal sealed class ClientWriteStream
             endStatus = (e as RpcException)?.Status ?? new Status(StatusCode.Unavailable, e.Message, e);
         }
         Close();
-        while (_sendQueue.Reader.TryRead(out StreamedWrite? unsentWrite))
+        while (_sendQueue.Reader.TryRead(out StreamedWriteAttempt? unsentWrite))
             unsentWrite.FailOnStreamEnd(endStatus);
         // Ignore the sender's failure, because the reader has seen the same end of the call.
         await sendTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        foreach (StreamedWrite inFlightWrite in _inFlightWrites.Values)
+        foreach (StreamedWriteAttempt inFlightWrite in _inFlightWrites.Values)
             inFlightWrite.FailOnStreamEnd(endStatus);
     }
 
@@ -95,7 +96,7 @@ internal sealed class ClientWriteStream
         while (await _sendQueue.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
             // Callers whose writes completed together tend to write again together. Yield, so that they join this batch.
-            await new SchedulerYield(_scheduler);
+            await new SchedulerYieldAwaitable(_scheduler);
             FillBatch(batch, ref lastWriteId);
             if (batch.Writes.Count > 0)
                 await requests.WriteAsync(batch).ConfigureAwait(false);
@@ -109,15 +110,16 @@ internal sealed class ClientWriteStream
         lock (_lock)
         {
             // The loop adds a write before it knows that the write fits, so reserve space for one write of the maximum size.
-            for (int bytesLeft = SessionWriteLimits.BatchBytesMax - WriteBytesMax - (2 * FramingBytes);
-                bytesLeft >= 0 && batch.Writes.Count < SessionWriteLimits.BatchWritesMax && _sendQueue.Reader.TryRead(out StreamedWrite? nextWrite);)
+            for (int bytesLeft = SessionWriteLimits.BatchBytesMax - StreamedWriteBytesMax - (2 * FramingBytesPerWriteMax);
+                bytesLeft >= 0 && batch.Writes.Count < SessionWriteLimits.BatchWritesMax
+                    && _sendQueue.Reader.TryRead(out StreamedWriteAttempt? nextWrite);)
             {
                 if (!nextWrite.TryClaimForSending())
                     continue;
                 nextWrite.Write.Id = ++lastWriteId;
                 _inFlightWrites.Add(lastWriteId, nextWrite);
                 batch.Writes.Add(nextWrite.Write);
-                bytesLeft -= nextWrite.Bytes + FramingBytes;
+                bytesLeft -= nextWrite.SizeBytes + FramingBytesPerWriteMax;
             }
         }
     }
@@ -128,7 +130,7 @@ internal sealed class ClientWriteStream
         {
             foreach (SessionResult result in batch.Results)
             {
-                if (_inFlightWrites.Remove(result.Id, out StreamedWrite? write))
+                if (_inFlightWrites.Remove(result.Id, out StreamedWriteAttempt? write))
                     write.Complete(result);
             }
         }

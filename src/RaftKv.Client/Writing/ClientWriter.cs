@@ -21,10 +21,10 @@ internal sealed class ClientWriter(
     private static readonly TimeSpan SessionRetryInterval = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<EndpointConnection, ClientWriteStream> _streams = [];
-    private readonly Scheduler _scheduler = Scheduler.Of(time);
-    private readonly AsyncMutex _openLock = new(Scheduler.Of(time));
+    private readonly Scheduler _scheduler = Scheduler.FromTimeProvider(time);
+    private readonly AsyncMutex _sessionOpenLock = new(Scheduler.FromTimeProvider(time));
     private readonly Lock _lock = new();
-    private ClientSession? _session;
+    private ClientWriteSession? _session;
 
     // The timestamp at which a server last refused sessions.
     private readonly OptionalTimestamp _sessionRefusedAt = new();
@@ -32,23 +32,23 @@ internal sealed class ClientWriter(
     /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
     public bool AreSessionsUnsupported => _sessionRefusedAt.IsSet && Volatile.Read(ref _session) is null;
 
-    private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } openSession ? openSession : null;
+    private ClientWriteSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } openSession ? openSession : null;
 
-    private bool AreSessionsOff => _sessionRefusedAt.Elapsed(time) < SessionRetryInterval;
+    private bool WasSessionRefusedRecently => _sessionRefusedAt.Elapsed(time) < SessionRetryInterval;
 
     /// <summary>Sends a write and returns its result.</summary>
     /// <exception cref="RpcException">As with <see cref="RetryingCallRunner"/>.</exception>
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
         long startedAt = time.GetTimestamp();
-        write.UsesReserve = SpaceReserveScope.CurrentUse != SpaceReserveUse.None;
-        if (!AreSessionsOff)
+        write.UsesReserve = ReservedSpaceAccessScope.CurrentUse != ReservedSpaceAccessReason.None;
+        if (!WasSessionRefusedRecently)
         {
             SessionWriteRetryState state = new(this, write);
             try
             {
                 return await callRunner.RunAsync(
-                    CallKind.RetryableWrite, state.SendAsync, endpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
+                    CallRetryKind.RetryableWrite, state.SendAsync, endpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
             }
             catch (NoSessionException)
             {
@@ -56,11 +56,11 @@ internal sealed class ClientWriter(
             }
             finally
             {
-                state.ReleaseSlot();
+                state.ReleaseSessionSlot();
             }
         }
         return await callRunner.RunAsync(
-            CallKind.Write, attempt => SendWithoutSessionAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
+            CallRetryKind.Write, attempt => SendWithoutSessionAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -75,12 +75,12 @@ internal sealed class ClientWriter(
         };
     }
 
-    private async Task<ClientSession> OpenSessionAsync(CallAttempt attempt)
+    private async Task<ClientWriteSession> OpenSessionAsync(CallAttempt attempt)
     {
         IDisposable lockHandle;
         try
         {
-            lockHandle = await _openLock.AcquireAsync(attempt.Options.CancellationToken).ConfigureAwait(false);
+            lockHandle = await _sessionOpenLock.AcquireAsync(attempt.Options.CancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -90,18 +90,18 @@ internal sealed class ClientWriter(
         {
             if (Session is { } existingSession)
                 return existingSession;
-            if (AreSessionsOff)
+            if (WasSessionRefusedRecently)
                 throw new NoSessionException();
             OpenSessionResponse response =
                 await attempt.Endpoint.WritesClient.OpenSessionAsync(new OpenSessionRequest(), attempt.Options).ConfigureAwait(false);
-            return _session = new ClientSession(response.Session, SessionWriteLimits.SlotsMax);
+            return _session = new ClientWriteSession(response.Session, SessionWriteLimits.InFlightWritesPerSessionMax);
         }
         catch (RpcException error) when (error.Status.DebugException is null
-            && RpcErrorClassifier.Classify(error).Retry is Retry.Never or Retry.OnAnotherMember)
+            && RpcErrorClassifier.Classify(error).RetryMode is RetryMode.Never or RetryMode.OnAnotherMember)
         {
             // Stop using sessions: the server is etcd, an older release, or a proxy that forwards only etcd's calls. If the cause is something else,
             // the write without a session fails too and reports it.
-            throw TurnSessionsOff();
+            throw RecordSessionRefusal();
         }
         catch (RpcException error)
         {
@@ -117,9 +117,9 @@ internal sealed class ClientWriter(
         }
     }
 
-    private NoSessionException TurnSessionsOff()
+    private NoSessionException RecordSessionRefusal()
     {
-        _sessionRefusedAt.Set(time);
+        _sessionRefusedAt.SetToNow(time);
         return new NoSessionException();
     }
 
@@ -141,23 +141,23 @@ internal sealed class ClientWriter(
     {
         // A traced write uses a separate call, which propagates its trace to the server.
         int bytes = write.CalculateSize();
-        if (bytes > ClientWriteStream.WriteBytesMax || !SessionWriteLimits.HasSmallResponse(write) || Activity.Current is { Recorded: true }
-            || responseBytesMax < ClientWriteStream.ResponseLimitBytesMin)
+        if (bytes > ClientWriteStream.StreamedWriteBytesMax || !SessionWriteLimits.ReturnsNoKeyValues(write) || Activity.Current is { Recorded: true }
+            || responseBytesMax < ClientWriteStream.RequiredResponseLimitBytes)
         {
             return await attempt.Endpoint.WritesClient.WriteAsync(write, attempt.Options).ConfigureAwait(false);
         }
-        StreamedWrite streamedWrite = new(write, bytes, _scheduler);
-        if (!GetOrOpenStream(attempt.Endpoint, attempt.Options.Headers!).TrySend(streamedWrite))
+        StreamedWriteAttempt streamedWrite = new(write, bytes, _scheduler);
+        if (!GetOrOpenStream(attempt.Endpoint, attempt.Options.Headers!).TryEnqueue(streamedWrite))
             throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
         using CancellationTokenRegistration registration =
-            attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWrite)state!).Cancel(), streamedWrite);
+            attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWriteAttempt)state!).Cancel(), streamedWrite);
         return await streamedWrite.Task.ConfigureAwait(false);
     }
 
     // The state of one write across its attempts.
     private sealed class SessionWriteRetryState(ClientWriter owner, SessionWrite write)
     {
-        private WriteSlot _slot;
+        private WriteSessionSlot _slot;
         private bool _wasSendAttempted;
 
         public async Task<SessionResult> SendAsync(CallAttempt attempt)
@@ -170,7 +170,7 @@ internal sealed class ClientWriter(
                 _wasSendAttempted = true;
                 if (!_slot.IsTaken)
                 {
-                    ClientSession session = owner.Session ?? await owner.OpenSessionAsync(attempt).ConfigureAwait(false);
+                    ClientWriteSession session = owner.Session ?? await owner.OpenSessionAsync(attempt).ConfigureAwait(false);
                     (write.Session, write.Slot, write.Sequence) = _slot.TryTake(session) ? _slot.Id : throw new NoSessionException();
                 }
                 try
@@ -179,7 +179,7 @@ internal sealed class ClientWriter(
                 }
                 catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented && !attempt.MayBeDuplicate)
                 {
-                    throw owner.TurnSessionsOff();
+                    throw owner.RecordSessionRefusal();
                 }
                 catch (RpcException error) when (error is not UnsentException
                     && error.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatusMessages.TooManyRequests })
@@ -189,7 +189,7 @@ internal sealed class ClientWriter(
                 }
                 catch (RpcException error)
                 {
-                    ResendMode resendMode = _slot.OnFailure(error.Status.Detail, attempt.MayBeDuplicate);
+                    ResendMode resendMode = _slot.DecideResendMode(error.Status.Detail, attempt.MayBeDuplicate);
                     if (resendMode == ResendMode.ByRetryDecision)
                         throw;
                     if (resendMode == ResendMode.WithoutSession)
@@ -198,6 +198,6 @@ internal sealed class ClientWriter(
             }
         }
 
-        public void ReleaseSlot() => _slot.Release();
+        public void ReleaseSessionSlot() => _slot.Release();
     }
 }

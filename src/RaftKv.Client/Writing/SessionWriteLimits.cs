@@ -6,13 +6,13 @@ namespace RaftKv;
 internal static class SessionWriteLimits
 {
     /// <summary>The maximum number of writes in flight in one session.</summary>
-    public const int SlotsMax = 16 * 1024;
+    public const int InFlightWritesPerSessionMax = 16 * 1024;
 
     /// <summary>The maximum number of writes in one stream message.</summary>
     public const int BatchWritesMax = 256;
 
     /// <summary>The header of a lease grant that may use the reserve, like a write with <see cref="SessionWrite.UsesReserve"/>.</summary>
-    public const string UseReserveHeaderName = "raftkv-reserve";
+    public const string UseSpaceReserveHeaderName = "raftkv-reserve";
 
     /// <summary>The maximum size of a stream message.</summary>
     public const int BatchBytesMax = 64 * 1024;
@@ -20,15 +20,15 @@ internal static class SessionWriteLimits
     /// <summary>
     /// Whether the response contains no key-value pairs. Other responses can be large, so they need a separate call with its own memory limits.
     /// </summary>
-    public static bool HasSmallResponse(SessionWrite write) => write.RequestCase switch
+    public static bool ReturnsNoKeyValues(SessionWrite write) => write.RequestCase switch
     {
         SessionWrite.RequestOneofCase.Put => !write.Put.PrevKv,
         SessionWrite.RequestOneofCase.DeleteRange => !write.DeleteRange.PrevKv,
-        SessionWrite.RequestOneofCase.Txn => HasSmallResponse(write.Txn),
+        SessionWrite.RequestOneofCase.Txn => ReturnsNoKeyValues(write.Txn),
         _ => false,
     };
 
-    private static bool HasSmallResponse(TxnRequest transaction) => transaction.Success.Concat(transaction.Failure).All(static operation =>
+    private static bool ReturnsNoKeyValues(TxnRequest transaction) => transaction.Success.Concat(transaction.Failure).All(static operation =>
         operation is { RequestPut.PrevKv: false } or { RequestDeleteRange.PrevKv: false }
-        || (operation.RequestTxn is { } nested && HasSmallResponse(nested)));
+        || (operation.RequestTxn is { } nested && ReturnsNoKeyValues(nested)));
 }

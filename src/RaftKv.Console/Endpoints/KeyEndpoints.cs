@@ -13,23 +13,23 @@ namespace RaftKv.WebConsole.Endpoints;
 internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guard)
 {
     /// <summary>The longest value that is shown whole, in bytes.</summary>
-    public const int ValueBytesMax = 64 * 1024;
+    public const int DisplayedValueBytesMax = 64 * 1024;
 
     private const int KeysPerPage = 50;
     private const int VersionsPerPage = 20;
-    private const int PreviewBytes = 160;
+    private const int ValuePreviewBytes = 160;
 
     // Limits one search request to about 100 ms of work. The page then requests the next part, so that the user can cancel a long search.
-    private const int SearchedKeysMax = 100_000;
+    private const int KeysScannedPerSearchMax = 100_000;
     private const int SearchPageSize = 1000;
 
     public void Map(RouteGroupBuilder console)
     {
-        console.MapGet("api/keys", guard.WrapRead(ListAsync));
-        console.MapGet("api/folder", guard.WrapRead(ListFolderAsync));
-        console.MapGet("api/key", guard.WrapAuditedRead(GetAsync));
-        console.MapGet("api/history", guard.WrapAuditedRead(GetHistoryAsync));
-        console.MapPost("api/key", guard.WrapWrite(EditKeyAsync));
+        console.MapGet("api/keys", guard.WrapReadHandler(ListAsync));
+        console.MapGet("api/folder", guard.WrapReadHandler(ListFolderAsync));
+        console.MapGet("api/key", guard.WrapAuditedReadHandler(GetAsync));
+        console.MapGet("api/history", guard.WrapAuditedReadHandler(GetHistoryAsync));
+        console.MapPost("api/key", guard.WrapWriteHandler(EditKeyAsync));
     }
 
     /// <summary>Reads bytes from the query string: UTF-8 text from <c>name</c>, or base64url from <c>nameId</c>.</summary>
@@ -61,7 +61,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
             .SelectMany(part => store.EnumerateAsync(part, options, context.RequestAborted));
         await foreach (KeyValue pair in visiblePairs.ConfigureAwait(false))
         {
-            hasMore = matchingKeys.Count == KeysPerPage || scannedKeyCount == SearchedKeysMax;
+            hasMore = matchingKeys.Count == KeysPerPage || scannedKeyCount == KeysScannedPerSearchMax;
             if (hasMore)
                 break;
             scannedKeyCount++;
@@ -70,7 +70,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
             if (pair.Key.Span.IndexOf(searchText) >= 0
                 && await store.GetAsync(pair.Key, new ReadOptions { Serializable = true }, context.RequestAborted)
                     .ConfigureAwait(false) is { } pairWithValue)
-                matchingKeys.Add(KeyResponse.Of(pairWithValue, PreviewBytes));
+                matchingKeys.Add(KeyResponse.Of(pairWithValue, ValuePreviewBytes));
         }
         KeyPageResponse response = new()
         {
@@ -83,10 +83,11 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
 
     private async Task ListFolderAsync(HttpContext context)
     {
-        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         KeyPageResponse response = await new KeyFolderLister(store, hiddenKeys, context.RequestAborted)
             .ReadAsync(
-                ReadQueryBytes(context.Request, "prefix"), ReadQueryBytes(context.Request, "after"), KeysPerPage, PreviewBytes).ConfigureAwait(false);
+                ReadQueryBytes(context.Request, "prefix"), ReadQueryBytes(context.Request, "after"), KeysPerPage,
+                ValuePreviewBytes).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.KeyPageResponse).ConfigureAwait(false);
     }
 
@@ -96,7 +97,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
         await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
         if (await store.GetAsync(key, new ReadOptions { Serializable = true }, context.RequestAborted).ConfigureAwait(false) is { } pair)
             await ConsoleRequestGuard.SendJsonAsync(
-                context, KeyResponse.Of(pair, ValueBytesMax), ConsoleJsonContext.Default.KeyResponse).ConfigureAwait(false);
+                context, KeyResponse.Of(pair, DisplayedValueBytesMax), ConsoleJsonContext.Default.KeyResponse).ConfigureAwait(false);
         else
             await ConsoleRequestGuard.SendErrorAsync(context, StatusCodes.Status404NotFound, "There is no such key.").ConfigureAwait(false);
     }
@@ -115,7 +116,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
                 && await store.GetAsync(key, new ReadOptions { Serializable = true, Revision = beforeRevision - 1 }, context.RequestAborted)
                     .ConfigureAwait(false) is { } pair)
             {
-                versions.Add(KeyResponse.Of(pair, PreviewBytes));
+                versions.Add(KeyResponse.Of(pair, ValuePreviewBytes));
                 beforeRevision = pair.Version == 1 ? 0 : pair.ModRevision;
             }
         }

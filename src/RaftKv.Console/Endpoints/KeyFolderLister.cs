@@ -7,9 +7,9 @@ namespace RaftKv.WebConsole.Endpoints;
 /// <summary>
 /// Lists the keys under a prefix, grouped into folders by slashes. It skips over each folder, so the cost does not grow with the store.
 /// </summary>
-internal sealed class KeyFolderLister(KeyValueStore store, ConfidentialKeys hiddenKeys, CancellationToken cancellationToken)
+internal sealed class KeyFolderLister(KeyValueStore store, ConfidentialKeyRanges hiddenKeys, CancellationToken cancellationToken)
 {
-    private const int CountedKeysMax = 1000;
+    private const int KeysCountedPerFolderMax = 1000;
     private const int CountingPageSize = 128;
 
     /// <param name="prefix">The key prefix.</param>
@@ -37,9 +37,10 @@ internal sealed class KeyFolderLister(KeyValueStore store, ConfidentialKeys hidd
             }
             if (FolderOf(nextPair.Key.Span, prefix) is { } folder)
             {
-                int count = await EnumerateVisibleKeys(KeyRange.Prefix(folder), CountingPageSize).Take(CountedKeysMax + 1)
+                int count = await EnumerateVisibleKeys(KeyRange.Prefix(folder), CountingPageSize).Take(KeysCountedPerFolderMax + 1)
                     .CountAsync(cancellationToken).ConfigureAwait(false);
-                folders.Add(new FolderDto(BytesPreviewDto.OfKey(folder), Math.Min(count, CountedKeysMax), count > CountedKeysMax, keys.Count));
+                folders.Add(new FolderDto(
+                    BytesPreviewDto.OfKey(folder), Math.Min(count, KeysCountedPerFolderMax), count > KeysCountedPerFolderMax, keys.Count));
                 (afterKey, scannedKeyCount) = (folder, scannedKeyCount + count);
                 continue;
             }

@@ -14,28 +14,28 @@ namespace RaftKv.WebConsole.Endpoints;
 /// <summary>Lists leases, and the holders and waiters of locks, elections and semaphores. Their keys have the form <c>name/lease</c>.</summary>
 internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard guard)
 {
-    private const int LeasesMax = 200;
+    private const int ListedLeasesMax = 200;
     private const int KeysPerLeaseMax = 20;
-    private const int PreviewBytes = 160;
+    private const int ValuePreviewBytes = 160;
 
     private static readonly byte[] SharedLockValue = "shared"u8.ToArray();
     private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/leases", guard.WrapRead(ListAsync));
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/leases", guard.WrapReadHandler(ListAsync));
 
     private async Task ListAsync(HttpContext context)
     {
         IReadOnlyList<long> ids = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
-        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         ILookup<long, LeaseOwnerDto> owners = await FindLeaseOwnersAsync(context.RequestAborted).ConfigureAwait(false);
         List<LeaseDto> leases = [];
         List<KeyValue> lockKeys = [];
-        foreach (long id in ids.Take(LeasesMax))
+        foreach (long id in ids.Take(ListedLeasesMax))
         {
             if (await store.Leases.GetAsync(id, withKeys: true, context.RequestAborted).ConfigureAwait(false) is not { } lease)
                 continue;
             ReadOnlyMemory<byte>[] visibleKeys = [.. lease.Keys.Where(key => !hiddenKeys.Contains(key))];
-            leases.Add(Describe(lease, visibleKeys, owners[id].FirstOrDefault()));
+            leases.Add(ToLeaseDto(lease, visibleKeys, owners[id].FirstOrDefault()));
             foreach (ReadOnlyMemory<byte> key in visibleKeys.Where(key => LockNameLength(key.Span, id) > 0))
             {
                 if (!await IsJobOrQueueKeyAsync(key[..LockNameLength(key.Span, id)], context.RequestAborted).ConfigureAwait(false)
@@ -56,7 +56,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
             pair => new LeaseOwnerDto(store.Diagnostics.LabelOf(new NodeId(pair.member.Id)), pair.member.Host, pair.member.Process));
     }
 
-    private static LeaseDto Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] visibleKeys, LeaseOwnerDto? leaseOwner) => new()
+    private static LeaseDto ToLeaseDto(LeaseStatus lease, ReadOnlyMemory<byte>[] visibleKeys, LeaseOwnerDto? leaseOwner) => new()
     {
         Instance = leaseOwner,
         Id = LeaseDto.FormatId(lease.Id),
@@ -72,7 +72,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         const string ConsumersSuffix = "/takers";
         string name = Encoding.UTF8.GetString(lockName.Span);
         return name.EndsWith(ConsumersSuffix, StringComparison.Ordinal)
-            ? await store.GetAsync(QueueKeys.QueueListPrefix + name[..^ConsumersSuffix.Length], LocalReadOptions, cancellationToken)
+            ? await store.GetAsync(QueueKeyLayout.QueueListPrefix + name[..^ConsumersSuffix.Length], LocalReadOptions, cancellationToken)
                 .ConfigureAwait(false) is not null
             : name.StartsWith(JobKeys.RootPrefix, StringComparison.Ordinal);
     }
@@ -102,7 +102,8 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         return
         [
             .. waitQueue.Select((lockKey, index) => new LockContenderDto(
-                BytesPreviewDto.OfKey(lockKey.Key.Span), BytesPreviewDto.OfValue(lockKey.Value.Span, PreviewBytes), LeaseDto.FormatId(lockKey.Lease),
+                BytesPreviewDto.OfKey(lockKey.Key.Span), BytesPreviewDto.OfValue(lockKey.Value.Span, ValuePreviewBytes),
+                LeaseDto.FormatId(lockKey.Lease),
                 lockKey.CreateRevision, index < Math.Max(1, sharedHolderCount), owners[lockKey.Lease].FirstOrDefault())),
         ];
     }

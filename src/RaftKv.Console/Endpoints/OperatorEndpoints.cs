@@ -13,10 +13,10 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
 {
     public void Map(RouteGroupBuilder console)
     {
-        console.MapPost("api/transfer", guard.WrapWrite(TransferLeadershipAsync));
-        console.MapPost("api/remove", guard.WrapWrite(RemoveMemberAsync));
-        console.MapPost("api/compact", guard.WrapWrite(CompactAsync));
-        console.MapPost("api/backup", guard.WrapWrite(BackUpAsync));
+        console.MapPost("api/transfer", guard.WrapWriteHandler(TransferLeadershipAsync));
+        console.MapPost("api/remove", guard.WrapWriteHandler(RemoveMemberAsync));
+        console.MapPost("api/compact", guard.WrapWriteHandler(CompactAsync));
+        console.MapPost("api/backup", guard.WrapWriteHandler(BackUpAsync));
     }
 
     private async Task TransferLeadershipAsync(HttpContext context)

@@ -10,44 +10,45 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Shows queues and their items, and requeues or deletes a dead letter.</summary>
-internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations operations, ConsoleRequestGuard guard)
+internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandler operations, ConsoleRequestGuard guard)
 {
-    private const int QueuesMax = 100;
-    private const int DeadLettersMax = 50;
+    private const int ListedQueuesMax = 100;
+    private const int ListedDeadLettersMax = 50;
     private const int ItemsPerPage = 20;
-    private const int ValueBytesMax = 200;
+    private const int ValuePreviewBytes = 200;
 
     public void Map(RouteGroupBuilder console)
     {
-        console.MapGet("api/queues", guard.WrapRead(ListAsync));
-        console.MapGet("api/queue", guard.WrapRead(ShowAsync));
-        console.MapGet("api/queue/items", guard.WrapRead(ListItemsAsync));
+        console.MapGet("api/queues", guard.WrapReadHandler(ListAsync));
+        console.MapGet("api/queue", guard.WrapReadHandler(SendQueueDetailsAsync));
+        console.MapGet("api/queue/items", guard.WrapReadHandler(ListItemsAsync));
         console.MapPost(
-            "api/queue/requeue", guard.WrapWrite(context => ChangeDeadLetterAsync(context, store.Queues.RequeueDeadLetterAsync, "requeued")));
+            "api/queue/requeue", guard.WrapWriteHandler(context => ChangeDeadLetterAsync(context, store.Queues.RequeueDeadLetterAsync, "requeued")));
         console.MapPost(
-            "api/queue/delete", guard.WrapWrite(context => ChangeDeadLetterAsync(context, store.Queues.DeleteDeadLetterAsync, "deleted")));
+            "api/queue/delete", guard.WrapWriteHandler(context => ChangeDeadLetterAsync(context, store.Queues.DeleteDeadLetterAsync, "deleted")));
     }
 
-    private static QueueItemDto Describe(ListedItem item) => new(
-        item.Id, BytesPreviewDto.OfValue(item.Value.Span, ValueBytesMax) with { Length = item.ValueBytes }, item.Attempts, item.Reason, item.Replica,
+    private static QueueItemDto ToItemDto(ListedItem item) => new(
+        item.Id, BytesPreviewDto.OfValue(item.Value.Span, ValuePreviewBytes) with { Length = item.ValueBytes }, item.Attempts, item.Reason,
+        item.Replica,
         item.Since, item.DueTime, item.IsHung);
 
     private async Task ListAsync(HttpContext context)
     {
-        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         QueueList list = await operations.ListQueuesAsync(
-            QueuesMax, name => JobQueueAccessPolicy.IsVisible(CheckNames.Queue, name, hiddenKeys), context.RequestAborted)
+            ListedQueuesMax, name => JobAndQueueAccessPolicy.IsVisible(CheckNames.Queue, name, hiddenKeys), context.RequestAborted)
             .ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, list, WorkJson.Default.QueueList).ConfigureAwait(false);
     }
 
-    private async Task ShowAsync(HttpContext context)
+    private async Task SendQueueDetailsAsync(HttpContext context)
     {
         string name = await RequireAccessAsync(context, context.Request.Query["name"]).ConfigureAwait(false);
-        OperatorRequest request = new(JobAndQueueOperations.QueueItems) { Name = name, State = "dead", Limit = DeadLettersMax };
+        OperatorRequest request = new(JobAndQueueAdminHandler.QueueItems) { Name = name, State = "dead", Limit = ListedDeadLettersMax };
         QueueItemListing deadLetters = await operations.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueSummary queue = await QueueSummary.ReadAsync(store, name, context.RequestAborted).ConfigureAwait(false);
-        QueueResponse response = new(queue) { Letters = [.. deadLetters.Items.Select(Describe)] };
+        QueueResponse response = new(queue) { Letters = [.. deadLetters.Items.Select(ToItemDto)] };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueResponse).ConfigureAwait(false);
     }
 
@@ -55,7 +56,7 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations 
     {
         IQueryCollection query = context.Request.Query;
         string name = await RequireAccessAsync(context, query["name"]).ConfigureAwait(false);
-        OperatorRequest request = new(JobAndQueueOperations.QueueItems)
+        OperatorRequest request = new(JobAndQueueAdminHandler.QueueItems)
         {
             Name = name,
             State = query["state"],
@@ -63,7 +64,7 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations 
             Limit = ItemsPerPage,
         };
         QueueItemListing page = await operations.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
-        QueueItemsResponse response = new([.. page.Items.Select(Describe)], page.Next);
+        QueueItemsResponse response = new([.. page.Items.Select(ToItemDto)], page.Next);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueItemsResponse).ConfigureAwait(false);
     }
 
@@ -79,5 +80,5 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations 
     }
 
     private Task<string> RequireAccessAsync(HttpContext context, string? name) =>
-        JobQueueAccessPolicy.RequireAccessAsync(guard, context, CheckNames.Queue, name);
+        JobAndQueueAccessPolicy.RequireAccessAsync(guard, context, CheckNames.Queue, name);
 }

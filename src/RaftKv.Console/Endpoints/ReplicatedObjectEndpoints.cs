@@ -28,8 +28,8 @@ internal sealed class ReplicatedObjectEndpoints(KeyValueStore store, ConsoleRequ
 
     public void Map(RouteGroupBuilder console)
     {
-        console.MapGet("api/objects", guard.WrapRead(ListAsync));
-        console.MapGet("api/object", guard.WrapAuditedRead(SendStateAsync));
+        console.MapGet("api/objects", guard.WrapReadHandler(ListAsync));
+        console.MapGet("api/object", guard.WrapAuditedReadHandler(SendStateAsync));
     }
 
     private async Task ListAsync(HttpContext context)
@@ -37,12 +37,16 @@ internal sealed class ReplicatedObjectEndpoints(KeyValueStore store, ConsoleRequ
         string json = await store.Diagnostics.CollectAsync(withHashes: false, context.RequestAborted).ConfigureAwait(false);
         ClusterFacts facts = ClusterFacts.Parse(json);
         bool mayRead = await MayReadAsync(guard, context).ConfigureAwait(false);
-        string? Mask(string? text) => mayRead || text is null ? text : RedactedText;
+        string? RedactUnlessPermitted(string? text) => mayRead || text is null ? text : RedactedText;
         ObjectReplicaDto[] replicas =
         [
             .. ReplicatedObjectChecks.ListObjectReplicas(facts).Select(replica =>
                 new ObjectReplicaDto(
-                    replica.Member, replica.Facts with { Warning = Mask(replica.Facts.Warning), Fault = Mask(replica.Facts.Fault) })),
+                    replica.Member, replica.Facts with
+                    {
+                        Warning = RedactUnlessPermitted(replica.Facts.Warning),
+                        Fault = RedactUnlessPermitted(replica.Facts.Fault),
+                    })),
         ];
         ObjectsResponse response = new(replicas, ReplicatedObjectChecks.CountUnlistedObjects(facts), mayRead);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.ObjectsResponse).ConfigureAwait(false);

@@ -11,9 +11,10 @@ using RaftKv.WebConsole.Members;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>The cluster overview. It comes from this member's state and the other members' reports, so it works without a leader.</summary>
-internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor, ClusterDiagnosisCache diagnosisCache, ConsoleRequestGuard guard)
+internal sealed class StatusEndpoint(
+    KeyValueStore store, ConsoleEventAndChartPoller monitor, ClusterDiagnosisCache diagnosisCache, ConsoleRequestGuard guard)
 {
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/status", guard.WrapRead(SendStatusAsync));
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/status", guard.WrapReadHandler(SendStatusAsync));
 
     private async Task SendStatusAsync(HttpContext context)
     {
@@ -21,12 +22,12 @@ internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor
         bool mayWrite = await guard.MayWriteAsync(context).ConfigureAwait(false);
         if (!await ReplicatedObjectEndpoints.MayReadAsync(guard, context).ConfigureAwait(false))
             diagnosis = diagnosis with { Findings = ReplicatedObjectEndpoints.Redact(diagnosis) };
-        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         diagnosis = diagnosis with
         {
             Findings =
                 [.. diagnosis.Findings.Where(
-                    finding => finding.Subject is null || JobQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, hiddenKeys))],
+                    finding => finding.Subject is null || JobAndQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, hiddenKeys))],
         };
         await ConsoleRequestGuard.SendJsonAsync(
             context, Describe(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);

@@ -15,16 +15,16 @@ namespace RaftKv.WebConsole.Endpoints;
 /// </remarks>
 internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard guard, TimeProvider time, CancellationToken stopping)
 {
-    private const int PreviewBytes = 160;
+    private const int ValuePreviewBytes = 160;
     private const int BatchBytes = 64 * 1024;
 
     private static readonly TimeSpan StreamLifetime = TimeSpan.FromSeconds(30);
-    private static readonly byte[] EventPrefix = "data: "u8.ToArray();
-    private static readonly byte[] EventSuffix = "\n\n"u8.ToArray();
+    private static readonly byte[] ServerSentEventPrefix = "data: "u8.ToArray();
+    private static readonly byte[] ServerSentEventSuffix = "\n\n"u8.ToArray();
 
     private readonly WatchResumptionTracker _resumptionTracker = new(time);
 
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/watch", guard.WrapRead(StreamChangesAsync));
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/watch", guard.WrapReadHandler(StreamChangesAsync));
 
     private async Task StreamChangesAsync(HttpContext context)
     {
@@ -38,7 +38,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         if (!isResuming || sentRevision < store.Status.CompactedRevision || sentRevision is 0 or long.MaxValue)
             sentRevision = store.Status.Revision;
         KeyRange range = KeyRange.Prefix(KeyEndpoints.ReadQueryBytes(context.Request, "prefix"));
-        ConfidentialKeys hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         // The revision is 0 until the store has opened.
         WatchOptions options = new() { FromRevision = sentRevision == 0 ? 0 : sentRevision + 1, BatchBytesMax = BatchBytes };
         IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, abortOrExpiry.Token);
@@ -55,13 +55,13 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
             {
                 expirySource.Token.ThrowIfCancellationRequested();
                 sentRevision = batch.Events is [.., var lastEvent] ? lastEvent.Revision : sentRevision;
-                ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hiddenKeys.Contains(change.Key)).Select(Describe)] };
+                ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hiddenKeys.Contains(change.Key)).Select(ToChangeDto)] };
                 if (response.Items.Count == 0)
                     continue;
-                await context.Response.Body.WriteAsync(EventPrefix, abortSource.Token).ConfigureAwait(false);
+                await context.Response.Body.WriteAsync(ServerSentEventPrefix, abortSource.Token).ConfigureAwait(false);
                 await JsonSerializer.SerializeAsync(context.Response.Body, response, ConsoleJsonContext.Default.ChangesResponse, abortSource.Token)
                     .ConfigureAwait(false);
-                await context.Response.Body.WriteAsync(EventSuffix, abortSource.Token).ConfigureAwait(false);
+                await context.Response.Body.WriteAsync(ServerSentEventSuffix, abortSource.Token).ConfigureAwait(false);
                 await context.Response.Body.FlushAsync(abortSource.Token).ConfigureAwait(false);
             }
         }
@@ -77,8 +77,8 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         }
     }
 
-    private static KeyChangeDto Describe(WatchEvent change) => new(
+    private static KeyChangeDto ToChangeDto(WatchEvent change) => new(
         BytesPreviewDto.OfKey(change.Key.Span),
-        change.Current is { } pair ? BytesPreviewDto.OfValue(pair.Value.Span, PreviewBytes) : null,
+        change.Current is { } pair ? BytesPreviewDto.OfValue(pair.Value.Span, ValuePreviewBytes) : null,
         change.Revision);
 }

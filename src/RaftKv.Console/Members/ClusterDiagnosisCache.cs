@@ -8,7 +8,7 @@ internal sealed class ClusterDiagnosisCache(KeyValueStore store, StuckWorkDetect
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
 
     // The maximum age of an examination that is shown or used for comparison.
-    private static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CachedResultAgeMax = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
     private readonly List<ClusterDiagnosisResult> _recentResults = [];
@@ -21,7 +21,7 @@ internal sealed class ClusterDiagnosisCache(KeyValueStore store, StuckWorkDetect
     {
         lock (_lock)
         {
-            _recentResults.RemoveAll(diagnosis => time.GetElapsedTime(diagnosis.EndedAt) > AgeMax);
+            _recentResults.RemoveAll(diagnosis => time.GetElapsedTime(diagnosis.EndedAt) > CachedResultAgeMax);
             if (_refreshTask is not { IsCompleted: false }
                 && (_recentResults.Count == 0 || time.GetElapsedTime(_recentResults[^1].EndedAt) >= RefreshInterval))
                 _refreshTask = Task.Run(DiagnoseAsync);

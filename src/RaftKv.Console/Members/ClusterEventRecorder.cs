@@ -32,24 +32,24 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
     }
 
     /// <summary>Records the changes to members, reachability and alarms since the last call.</summary>
-    public void RecordChanges()
+    public void RecordMemberAndAlarmChanges()
     {
         HashSet<NodeId> members = [.. store.Members.List().Select(static member => member.NodeId)];
         if (_members.Count > 0)
         {
             foreach (NodeId joinedMember in members.Except(_members))
-                AddEvent($"Member {Name(joinedMember)} joined the cluster.");
+                AddEvent($"Member {DisplayNameOf(joinedMember)} joined the cluster.");
             foreach (NodeId removedMember in _members.Except(members))
-                AddEvent($"Member {Name(removedMember)} was removed.");
+                AddEvent($"Member {DisplayNameOf(removedMember)} was removed.");
         }
         _members = members;
         // Only a leader reports which members are unreachable.
         if (store.Status.Health is { } health)
         {
             foreach (NodeId unreachableMember in health.Absent.Except(_unreachableMembers))
-                AddEvent($"Member {Name(unreachableMember)} is unreachable.", isProblem: true);
+                AddEvent($"Member {DisplayNameOf(unreachableMember)} is unreachable.", isProblem: true);
             foreach (NodeId recoveredMember in _unreachableMembers.Except(health.Absent).Intersect(members))
-                AddEvent($"Member {Name(recoveredMember)} is reachable again.");
+                AddEvent($"Member {DisplayNameOf(recoveredMember)} is reachable again.");
             _unreachableMembers = [.. health.Absent];
         }
         HashSet<string> alarms = [.. store.Alarms.Current.Select(Describe)];
@@ -63,15 +63,15 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
     /// <summary>Describes an alarm in one sentence.</summary>
     public string Describe(StoreAlarm alarm) => alarm.Kind switch
     {
-        AlarmKind.NoSpace => $"The store of member {Name(alarm.Member)} has reached its quota; puts are rejected.",
-        AlarmKind.Corrupt => $"The state of member {Name(alarm.Member)} differs from the others; puts are rejected.",
-        _ => $"{alarm.Kind} (member {Name(alarm.Member)})",
+        AlarmKind.NoSpace => $"The store of member {DisplayNameOf(alarm.Member)} has reached its quota; puts are rejected.",
+        AlarmKind.Corrupt => $"The state of member {DisplayNameOf(alarm.Member)} differs from the others; puts are rejected.",
+        _ => $"{alarm.Kind} (member {DisplayNameOf(alarm.Member)})",
     };
 
     private void RecordLeaderChange(LeaderChange change)
     {
-        string leaderText = change.Leader is { } leader ? $"Member {Name(leader)} leads in term {change.Term}" : "No leader is known";
-        string previousLeader = _leader is { } lastLeader ? $"member {Name(lastLeader)}" : "the leader";
+        string leaderText = change.Leader is { } leader ? $"Member {DisplayNameOf(leader)} leads in term {change.Term}" : "No leader is known";
+        string previousLeader = _leader is { } lastLeader ? $"member {DisplayNameOf(lastLeader)}" : "the leader";
         string? reason = change.Reason switch
         {
             LeaderChangeReason.LeaderSilent => $"{previousLeader} stopped sending heartbeats",
@@ -95,5 +95,5 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
         }
     }
 
-    private string Name(NodeId member) => store.Diagnostics.LabelOf(member);
+    private string DisplayNameOf(NodeId member) => store.Diagnostics.LabelOf(member);
 }

@@ -12,7 +12,7 @@ internal sealed class DurationHistogram
         Interlocked.Increment(ref _bucketCounts[(int)Math.Min(BucketsPerDoubling * Math.Log2(Math.Max(1, seconds * 1e6)), _bucketCounts.Length - 1)]);
 
     /// <summary>Returns a quantile in milliseconds, or null if there are no values, and resets the histogram.</summary>
-    public double? GetQuantileAndReset(double quantile)
+    public double? GetQuantileMillisAndReset(double quantile)
     {
         int[] counts = [.. Enumerable.Range(0, _bucketCounts.Length).Select(bucket => Interlocked.Exchange(ref _bucketCounts[bucket], 0))];
         long remainingSamples = (long)Math.Ceiling(counts.Sum(static count => (long)count) * quantile);

@@ -4,7 +4,7 @@ using RaftKv.Hosting.Work;
 namespace RaftKv.WebConsole.Members;
 
 /// <summary>Looks for stuck work on demand. Reading queues needs a quorum, so the overview waits only briefly. Not thread-safe.</summary>
-internal sealed class StuckWorkDetector(JobAndQueueOperations operations, TimeProvider time)
+internal sealed class StuckWorkDetector(JobAndQueueAdminHandler operations, TimeProvider time)
 {
     // Longer than the interval of the members' examination, because counting a long queue reads all its keys.
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(3);
@@ -12,12 +12,12 @@ internal sealed class StuckWorkDetector(JobAndQueueOperations operations, TimePr
 
     private Task _refreshTask = Task.CompletedTask;
     private volatile IReadOnlyList<Finding> _latestFindings = [];
-    private long? _refreshedAt;
+    private long? _lastRefreshTimestamp;
 
     /// <summary>Returns the latest findings.</summary>
     public async Task<IReadOnlyList<Finding>> GetFindingsAsync()
     {
-        if (_refreshTask.IsCompleted && (_refreshedAt is not { } refreshedAt || time.GetElapsedTime(refreshedAt) >= RefreshInterval))
+        if (_refreshTask.IsCompleted && (_lastRefreshTimestamp is not { } refreshedAt || time.GetElapsedTime(refreshedAt) >= RefreshInterval))
         {
             _refreshTask = Task.Run(RefreshAsync);
             await _refreshTask.WaitAsync(RefreshWaitMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -29,7 +29,7 @@ internal sealed class StuckWorkDetector(JobAndQueueOperations operations, TimePr
     {
         try
         {
-            _latestFindings = await operations.GetFindingsAsync(CancellationToken.None).ConfigureAwait(false);
+            _latestFindings = await operations.FindStuckWorkAsync(CancellationToken.None).ConfigureAwait(false);
         }
         catch (Exception failure)
         {
@@ -38,6 +38,6 @@ internal sealed class StuckWorkDetector(JobAndQueueOperations operations, TimePr
             _latestFindings =
                 [new Finding(CheckNames.Queue, IsCritical: false, [], text, "If this persists, open the pages Jobs and Queues for the error.")];
         }
-        _refreshedAt = time.GetTimestamp();
+        _lastRefreshTimestamp = time.GetTimestamp();
     }
 }

@@ -8,7 +8,7 @@ internal sealed class AuthorizingStreamWriter<T>(
     IServerStreamWriter<T> stream, RequestAuthorizer authorizer, ServerCallContext context, object request)
     : IServerStreamWriter<T>
 {
-    private readonly RequestAuthorizer _authorizer = authorizer.PinUser(context);
+    private readonly RequestAuthorizer _authorizer = authorizer.BindToStreamUser(context);
 
     public WriteOptions? WriteOptions
     {
@@ -20,7 +20,7 @@ internal sealed class AuthorizingStreamWriter<T>(
 
     public async Task WriteAsync(T message, CancellationToken cancellationToken)
     {
-        await _authorizer.CheckAsync(context, request).ConfigureAwait(false);
+        await _authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
         await stream.WriteAsync(message, cancellationToken).ConfigureAwait(false);
     }
 }

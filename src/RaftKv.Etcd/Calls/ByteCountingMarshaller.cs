@@ -11,9 +11,9 @@ namespace RaftKv.Etcd.Calls;
 internal sealed class ByteCountingMarshaller(EtcdMetrics metrics)
 {
     // A quarter of a Kestrel buffer block. This bounds the space wasted when a message does not fit in the current block.
-    private const int SingleSpanBytesMax = 1024;
+    private const int SingleSpanWriteBytesMax = 1024;
 
-    public Marshaller<T> For<T>() where T : class, IMessage<T>, new() =>
+    public Marshaller<T> CreateMarshaller<T>() where T : class, IMessage<T>, new() =>
         Marshallers.Create<T>(Write, context => Read<T>(context.PayloadAsReadOnlySequence()));
 
     public T Read<T>(ReadOnlySequence<byte> payload) where T : IMessage, new()
@@ -28,7 +28,7 @@ internal sealed class ByteCountingMarshaller(EtcdMetrics metrics)
     {
         metrics.Calls.SentBytes.Add(size);
         // Write a short message into one span, because each call to the connection's writer takes two locks.
-        if (size <= SingleSpanBytesMax)
+        if (size <= SingleSpanWriteBytesMax)
         {
             message.WriteTo(output.GetSpan(size)[..size]);
             output.Advance(size);

@@ -33,7 +33,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     {
         if (IsOperatorAction(context, request))
             return CreateEntry(context, request, isKeyWrite: false);
-        return request is PutRequest or DeleteRangeRequest or TxnRequest or LeaseRevokeRequest && _trail.IncludesKeyWrites
+        return request is PutRequest or DeleteRangeRequest or TxnRequest or LeaseRevokeRequest && _trail.LogsKeyWrites
             ? CreateEntry(context, request, isKeyWrite: true)
             : null;
     }
@@ -70,7 +70,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
             || (status.Detail == EtcdErrorStatus.InvalidToken.Detail && accessChecker.HasExpiredToken(context)));
         if (!isStaleToken)
             _trail.Record(CreateEntry(context, request, isKeyWrite: false, user), AuditResult.Denied, status.Detail);
-        else if (_trail.IncludesKeyWrites)
+        else if (_trail.LogsKeyWrites)
             _trail.RecordAtDebugLevel(CreateEntry(context, request, isKeyWrite: false), AuditResult.Denied, status.Detail);
     }
 
@@ -78,7 +78,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     {
         string method = context.Method;
         if (method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
-            return request is CompactionRequest || context.GetHeader(AuditEntry.ToolHeader) is not null;
+            return request is CompactionRequest || context.GetHeader(AuditEntry.CliOperatorHeaderName) is not null;
         foreach (string servicePrefix in UnauditedServicePrefixes)
         {
             if (method.StartsWith(servicePrefix, StringComparison.Ordinal))
@@ -91,7 +91,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     private static AuditResult ResultOf(Status status) => status.StatusCode switch
     {
         StatusCode.PermissionDenied or StatusCode.Unauthenticated => AuditResult.Denied,
-        _ when new[] { EtcdErrorStatus.UserEmpty, EtcdErrorStatus.AuthFailed, EtcdErrorStatus.AuthRevisionOld, EtcdErrorStatus.NoPasswordUser }
+        _ when new[] { EtcdErrorStatus.UserNameEmpty, EtcdErrorStatus.AuthFailed, EtcdErrorStatus.AuthRevisionOld, EtcdErrorStatus.NoPasswordUser }
             .Any(denial => denial.Detail == status.Detail) => AuditResult.Denied,
         StatusCode.Unknown or StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => AuditResult.Unknown,
         _ => AuditResult.Failed,
@@ -115,10 +115,10 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
                 AddFields(target, nested, $"{path}.");
                 break;
             case ByteString bytes:
-                target.AddText(path, bytes.Span);
+                target.AddTextIfLoggable(path, bytes.Span);
                 break;
             case string text:
-                target.AddText(path, Encoding.UTF8.GetBytes(text));
+                target.AddTextIfLoggable(path, Encoding.UTF8.GetBytes(text));
                 break;
             // Member IDs are unsigned, and operators know them in hexadecimal.
             case ulong id and not 0:
@@ -135,14 +135,14 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
 
     private AuditEntry CreateEntry(ServerCallContext context, object? request, bool isKeyWrite, string? user = null)
     {
-        string? account = context.GetHeader(AuditEntry.ToolHeader);
+        string? account = context.GetHeader(AuditEntry.CliOperatorHeaderName);
         AuditEntry entry = new(account is null ? "etcd" : "tool", context.Method, HttpCallerIdentity.RemoteAddressOf(context.ResolveHttpContext()))
         {
             User = user ?? accessChecker.FindUser(context)?.Name.ToStringUtf8() ?? HttpCallerIdentity.UserOf(context.ResolveHttpContext()),
             OsAccount = account is null ? null : Uri.UnescapeDataString(account),
             IsKeyWrite = isKeyWrite,
         };
-        entry.Target.AddText("command", Encoding.UTF8.GetBytes(context.GetHeader(AuditEntry.CommandHeader) ?? ""));
+        entry.Target.AddTextIfLoggable("command", Encoding.UTF8.GetBytes(context.GetHeader(AuditEntry.CliCommandHeaderName) ?? ""));
         if (request is IMessage message)
             AddFields(entry.Target, message, "");
         return entry;

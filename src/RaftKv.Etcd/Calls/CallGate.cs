@@ -28,10 +28,11 @@ internal sealed class CallGate(
     public const string KvServicePrefix = "/etcdserverpb.KV/";
 
     // Timers use a coarser clock, so they can cancel a call just before its deadline.
-    private static readonly TimeSpan TimerSlack = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan EarlyTimerTolerance = TimeSpan.FromMilliseconds(20);
 
     // The methods that etcd serves as reads. Without a leader they report a timeout, whereas a write reports that it never started.
-    private static readonly string[] ReadMethods = ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.Cluster/MemberList"];
+    private static readonly string[] ReadOnlyMethodPaths =
+        ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.Cluster/MemberList"];
 
     private readonly LogThrottle _slowCallLogThrottle = new(time);
     private readonly LogThrottle _slowRequestLogThrottle = new(time);
@@ -42,7 +43,7 @@ internal sealed class CallGate(
         ServerCallContext context, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class
     {
-        // This is the hot path, so it duplicates StreamAsync instead of calling it.
+        // This is the hot path, so it duplicates RunStreamingCallAsync instead of calling it.
         RequestMemoryLimiter.MarkRequestReceived(context);
         using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
         AuditEntry? entry = null;
@@ -55,14 +56,14 @@ internal sealed class CallGate(
             if (needsReadBarrier)
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
             entry = audit.BeginEntry(context, request);
-            await authorizer.CheckAsync(context, request).ConfigureAwait(false);
+            await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
             // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
             if (needsReadBarrier)
                 ReadBarrierPolicy.MarkPassed(context, request);
             // A client's writes never count as releases. Those extend the reserve, so any client could then exceed the quota without limit.
-            using SpaceReserveScope? reserveScope = UsesSpaceReserve(context, request) ? new(SpaceReserveUse.CleanupStep) : null;
+            using ReservedSpaceAccessScope? reserveScope = UsesSpaceReserve(context, request) ? new(ReservedSpaceAccessReason.CleanupStep) : null;
             if (reserveScope is null)
-                CheckQuota(request);
+                CheckStorageQuota(request);
             TResponse response = await call(request, context).ConfigureAwait(false);
             LogIfSlow(context, time.GetElapsedTime(startedAt));
             recorder.RecordSent(response);
@@ -84,7 +85,7 @@ internal sealed class CallGate(
         ServerCallContext context, TRequest request, IServerStreamWriter<TResponse> responses,
         Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call)
         where TRequest : class =>
-        StreamAsync(context, request, async recorder =>
+        RunStreamingCallAsync(context, request, async recorder =>
         {
             recorder.RecordReceived(request);
             object effectiveRequest = request;
@@ -93,7 +94,7 @@ internal sealed class CallGate(
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
                 effectiveRequest = new Wire.RangeRequest(range) { Serializable = true };
             }
-            await authorizer.CheckAsync(context, request).ConfigureAwait(false);
+            await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
             AuthorizingStreamWriter<TResponse> writer = new(new CountingStreamWriter<TResponse>(responses, recorder), authorizer, context, request);
             await call((TRequest)effectiveRequest, writer, context).ConfigureAwait(false);
         });
@@ -103,15 +104,15 @@ internal sealed class CallGate(
     public Task RunAsync<TRequest, TResponse>(
         ServerCallContext context, IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TResponse> responses,
         Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call) =>
-        StreamAsync(
+        RunStreamingCallAsync(
             context, request: null,
             recorder =>
                 call(new CountingStreamReader<TRequest>(requests, recorder), new CountingStreamWriter<TResponse>(responses, recorder), context));
 
     /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
-    public static bool NeedsLeader(ServerCallContext context) => context.GetHeader("hasleader") == "true";
+    public static bool ClientRequiresLeader(ServerCallContext context) => context.GetHeader("hasleader") == "true";
 
-    private async Task StreamAsync(ServerCallContext context, object? request, Func<CallMetricsRecorder, Task> call)
+    private async Task RunStreamingCallAsync(ServerCallContext context, object? request, Func<CallMetricsRecorder, Task> call)
     {
         RequestMemoryLimiter.MarkRequestReceived(context);
         using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
@@ -137,19 +138,19 @@ internal sealed class CallGate(
         // At the deadline, the gRPC library sends this status before it cancels the call. Reject a request that arrives between those two steps.
         if (context.Status.StatusCode == StatusCode.DeadlineExceeded)
             throw EtcdErrorStatus.DeadlineExceeded.ToException();
-        if (NeedsLeader(context) && store.Leader is null)
+        if (ClientRequiresLeader(context) && store.Leader is null)
             throw EtcdErrorStatus.NoLeader.ToException();
-        return startup.BlocksCalls ? startup.ServingStarted.WaitAsync(context.CancellationToken) : Task.CompletedTask;
+        return startup.MustCallsWaitForStartup ? startup.ServingStarted.WaitAsync(context.CancellationToken) : Task.CompletedTask;
     }
 
     private static bool UsesSpaceReserve(ServerCallContext context, object request) => context is SessionWriteCallContext { UsesSpaceReserve: true }
-        || (request is Wire.LeaseGrantRequest && context.GetHeader(SessionWriteLimits.UseReserveHeaderName) == "true");
+        || (request is Wire.LeaseGrantRequest && context.GetHeader(SessionWriteLimits.UseSpaceReserveHeaderName) == "true");
 
     // An oversized request skips the quota check, so that it fails as too large and raises no alarm.
-    private void CheckQuota(object request)
+    private void CheckStorageQuota(object request)
     {
         EtcdApiOptions apiOptions = options.Value;
-        if (apiOptions.EnforcesQuota && QuotaCostEstimator.Cost(request) is > 0 and var cost
+        if (apiOptions.EnforcesQuota && QuotaCostEstimator.EstimateAddedBytes(request) is > 0 and var cost
             && cost >= apiOptions.QuotaBytes - store.Status.StoreBytesUsed
             && ((Google.Protobuf.IMessage)request).CalculateSize() <= apiOptions.RequestBytesMax)
             throw new RaftKvException("The request would exceed the quota.", WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
@@ -161,7 +162,7 @@ internal sealed class CallGate(
         // automatically.
         if (error is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
             await alarms.RaiseNoSpaceAsync(context.CancellationToken).ConfigureAwait(false);
-        RpcException rpcError = Translate(error, context);
+        RpcException rpcError = ToRpcException(error, context);
         recorder.Code = rpcError.StatusCode;
         return rpcError;
     }
@@ -177,7 +178,7 @@ internal sealed class CallGate(
         if (elapsed < slowRequestThreshold || slowRequestThreshold <= TimeSpan.Zero || !method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
             return;
         metrics.Calls.SlowRequests.Add();
-        string prefix = method == ReadMethods[0] ? "read-only range " : "";
+        string prefix = method == ReadOnlyMethodPaths[0] ? "read-only range " : "";
         if (_slowRequestLogThrottle.ShouldLog(out long suppressedRequests))
             ApiLog.SlowRequest(logger, FormatMilliseconds(elapsed), FormatMilliseconds(slowRequestThreshold), prefix,
                 method[KvServicePrefix.Length..], suppressedRequests);
@@ -185,16 +186,16 @@ internal sealed class CallGate(
 
     private static string FormatMilliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");
 
-    private RpcException Translate(Exception error, ServerCallContext context)
+    private RpcException ToRpcException(Exception error, ServerCallContext context)
     {
-        if (error is OperationCanceledException && context.Deadline <= (time.GetUtcNow() + TimerSlack).UtcDateTime)
+        if (error is OperationCanceledException && context.Deadline <= (time.GetUtcNow() + EarlyTimerTolerance).UtcDateTime)
             return EtcdErrorStatus.DeadlineExceeded.ToException();
         if (error is RpcException { StatusCode: StatusCode.Unimplemented, Status.Detail.Length: 0 })
             return EtcdErrorStatus.Unimplemented(context.Method);
         if (error is RaftKvException { Error: RaftKvError.Storage, Outcome: WriteOutcome.NotApplied }
             && store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.Corrupt))
             return EtcdErrorStatus.Corrupt.ToException();
-        if (EtcdErrorMapper.Translate(error, ReadMethods.Contains(context.Method)) is { } status)
+        if (EtcdErrorMapper.Translate(error, ReadOnlyMethodPaths.Contains(context.Method)) is { } status)
             return status.ToException();
         ApiLog.CallFailed(logger, context.Method, error);
         return new Status(StatusCode.Unknown, $"etcdserver: {error.Message}").ToException();

@@ -19,28 +19,28 @@ namespace RaftKv.Etcd.Calls;
 internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter memoryLimiter, ByteCountingMarshaller marshaller, TimeProvider time)
 {
     private const string ContentType = "application/grpc";
-    private const int PrefixBytes = 5;
+    private const int MessagePrefixBytes = 5;
 
-    private readonly Dictionary<string, FastPathHandler> _handlers = [];
+    private readonly Dictionary<string, FastPathHandler> _handlersByPath = [];
 
     // Consumes the body and starts the call, which then owns the deadline. Returns null, and leaves the body and the deadline untouched, if the call
     // cannot be served.
     private delegate Task? FastPathHandler(HttpContext http, ReadOnlySequence<byte> body, GrpcDeadline deadline);
 
     /// <summary>Adds a unary call if it belongs to the KV service. Other calls are too rare to benefit.</summary>
-    public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+    public void RegisterIfKvMethod<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>
     {
         if (!path.StartsWith(CallGate.KvServicePrefix, StringComparison.Ordinal))
             return;
-        NonBlockingMemoryBudget memoryBudget = memoryLimiter.BudgetFor(path);
-        _handlers.Add(path, (http, body, deadline) =>
+        NonBlockingMemoryBudget memoryBudget = memoryLimiter.SmallRequestBudgetFor(path);
+        _handlersByPath.Add(path, (http, body, deadline) =>
         {
-            long costBytes = memoryLimiter.MemoryCostOf(body.Length - PrefixBytes);
+            long costBytes = memoryLimiter.MemoryCostOf(body.Length - MessagePrefixBytes);
             if (!memoryBudget.TryReserve(costBytes))
                 return null;
-            if (TryParse<TRequest>(body.Slice(PrefixBytes)) is not { } request)
+            if (TryParse<TRequest>(body.Slice(MessagePrefixBytes)) is not { } request)
             {
                 memoryBudget.Release(costBytes);
                 return null;
@@ -54,25 +54,25 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     public Task ServeAsync(HttpContext http, RequestDelegate next)
     {
         HttpRequest request = http.Request;
-        if (!_handlers.TryGetValue(request.Path.Value ?? "", out FastPathHandler? handler)
+        if (!_handlersByPath.TryGetValue(request.Path.Value ?? "", out FastPathHandler? handler)
             || request.ContentType is not (ContentType or $"{ContentType}+proto")
             || !HttpMethods.IsPost(request.Method) || !HttpProtocol.IsHttp2(request.Protocol))
         {
             return next(http);
         }
         GrpcDeadline deadline = new(http, time);
-        ValueTask<ReadResult> readTask = ReadAsync(request.BodyReader, deadline.ReadToken);
+        ValueTask<ReadResult> readTask = ReadSmallBodyAsync(request.BodyReader, deadline.RequestReadToken);
         return readTask.IsCompletedSuccessfully
             ? Dispatch(http, readTask.Result, deadline, handler, next)
             : DispatchAsync(http, readTask, deadline, handler, next);
     }
 
     // Reads until the body has ended, or is known to be something other than one small message.
-    private static async ValueTask<ReadResult> ReadAsync(PipeReader reader, CancellationToken cancellationToken)
+    private static async ValueTask<ReadResult> ReadSmallBodyAsync(PipeReader reader, CancellationToken cancellationToken)
     {
         ReadResult readResult = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
         while (readResult is { IsCompleted: false, IsCanceled: false }
-            && readResult.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallMessageLength(readResult.Buffer)))
+            && readResult.Buffer.Length <= Math.Max(MessagePrefixBytes - 1, SmallMessageLength(readResult.Buffer)))
         {
             reader.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.End);
             readResult = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
@@ -105,7 +105,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
         http.Request.BodyReader.AdvanceTo(body.Start);
         using (deadline)
-            return deadline.TryPropagate() ? next(http) : Task.CompletedTask;
+            return deadline.TryPassToNextHandler() ? next(http) : Task.CompletedTask;
     }
 
     // Returns the length of the first message, including its prefix. Returns -1 if the message is large or compressed, or the prefix is incomplete.
@@ -114,7 +114,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         SequenceReader<byte> prefix = new(body);
         return prefix.TryRead(out byte flags) && flags == 0 && prefix.TryReadBigEndian(out int length)
             && length is >= 0 and <= CallMemoryLimits.SmallMessageBytesMax
-            ? PrefixBytes + length
+            ? MessagePrefixBytes + length
             : -1;
     }
 
@@ -143,7 +143,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         try
         {
             TResponse message = await gate.RunAsync(
-                new FastPathCallContext(http, path, deadlineTime, deadline.CallToken), request, call).ConfigureAwait(false);
+                new GrpcFastPathCallContext(http, path, deadlineTime, deadline.DeadlineOrDisconnectToken), request, call).ConfigureAwait(false);
             // A large range writes its response directly, so there may be nothing left to write.
             if (!response.HasStarted)
             {
@@ -170,10 +170,10 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     private void Write(IMessage message, PipeWriter body)
     {
         int size = message.CalculateSize();
-        Span<byte> prefix = body.GetSpan(PrefixBytes);
+        Span<byte> prefix = body.GetSpan(MessagePrefixBytes);
         prefix[0] = 0;
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], size);
-        body.Advance(PrefixBytes);
+        body.Advance(MessagePrefixBytes);
         marshaller.Write(message, size, body);
     }
 

@@ -22,7 +22,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
     private static readonly (string Method, string Path)[] NonPostRoutes =
         [("PUT", "kv/put"), ("GET", "kv/range"), ("DELETE", "kv/delete"), ("DELETE", "kv/deleterange")];
 
-    private readonly Dictionary<string, Func<HttpContext, Task>> _handlers = [];
+    private readonly Dictionary<string, Func<HttpContext, Task>> _handlersByPath = [];
 
     /// <summary>Adds a unary call.</summary>
     /// <param name="method">The method's path in gRPC.</param>
@@ -33,7 +33,8 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         where TResponse : class, IMessage<TResponse> =>
         Add(paths, method, async (http, context) =>
         {
-            using MemoryReservation? reservation = await memoryLimiter.AdmitJsonAsync(http, context.CancellationToken).ConfigureAwait(false);
+            using MemoryReservation? reservation = await memoryLimiter.ReserveForJsonRequestAsync(http, context.CancellationToken)
+                .ConfigureAwait(false);
             JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax * 2);
             // An empty body is equivalent to an empty object.
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
@@ -48,7 +49,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         });
 
     /// <summary>Adds a server-streaming call.</summary>
-    public void AddStream<TRequest, TResponse>(
+    public void AddServerStreaming<TRequest, TResponse>(
         string method, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse> =>
@@ -60,7 +61,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         });
 
     /// <summary>Adds a bidirectional streaming call.</summary>
-    public void AddDuplex<TRequest, TResponse>(
+    public void AddDuplexStreaming<TRequest, TResponse>(
         string method, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse> =>
@@ -79,10 +80,10 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         endpoints.Map("/v3beta/{**path}", handler);
     }
 
-    private void Add(string[] paths, string method, Func<HttpContext, GatewayCallContext, Task> handler)
+    private void Add(string[] paths, string method, Func<HttpContext, JsonGatewayCallContext, Task> handler)
     {
         foreach (string path in paths)
-            _handlers.Add(path, http => RunAsync(http, method, handler));
+            _handlersByPath.Add(path, http => RunAsync(http, method, handler));
     }
 
     private Task ServeAsync(HttpContext http)
@@ -98,7 +99,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
         string path = (string?)http.Request.RouteValues["path"] ?? "";
-        if (!_handlers.TryGetValue(path, out Func<HttpContext, Task>? handler))
+        if (!_handlersByPath.TryGetValue(path, out Func<HttpContext, Task>? handler))
             return GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.NotFound, "Not Found"));
         if (http.WebSockets.IsWebSocketRequest)
         {
@@ -112,9 +113,9 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
             : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.Unimplemented, "Method Not Allowed"));
     }
 
-    private async Task RunAsync(HttpContext http, string method, Func<HttpContext, GatewayCallContext, Task> handler)
+    private async Task RunAsync(HttpContext http, string method, Func<HttpContext, JsonGatewayCallContext, Task> handler)
     {
-        TimeSpan? timeout = GatewayCallContext.ParseTimeout(http.Request.Headers);
+        TimeSpan? timeout = JsonGatewayCallContext.ParseGrpcTimeoutHeader(http.Request.Headers);
         DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
         using CancellationTokenSource timeoutSource = new(timeout ?? Timeout.InfiniteTimeSpan, time);
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, timeoutSource.Token);
@@ -123,7 +124,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         http.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         try
         {
-            await handler(http, new GatewayCallContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
+            await handler(http, new JsonGatewayCallContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
         }
         catch (RpcException e) when (!http.RequestAborted.IsCancellationRequested)
         {

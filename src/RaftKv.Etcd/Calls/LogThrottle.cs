@@ -8,7 +8,7 @@ internal sealed class LogThrottle(TimeProvider time)
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private long _periodStart;
+    private long _periodStartTimestamp;
     private int _lineCount;
     private long _suppressedCount;
 
@@ -18,8 +18,8 @@ internal sealed class LogThrottle(TimeProvider time)
     {
         lock (_lock)
         {
-            if (_lineCount == 0 || time.GetElapsedTime(_periodStart) >= Period)
-                (_periodStart, _lineCount) = (time.GetTimestamp(), 0);
+            if (_lineCount == 0 || time.GetElapsedTime(_periodStartTimestamp) >= Period)
+                (_periodStartTimestamp, _lineCount) = (time.GetTimestamp(), 0);
             suppressedCount = _suppressedCount;
             if (_lineCount == LinesPerPeriodMax)
             {

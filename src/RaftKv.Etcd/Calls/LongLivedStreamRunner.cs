@@ -19,7 +19,7 @@ internal sealed class LongLivedStreamRunner(KeyValueStore store, IOptions<EtcdAp
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(
             context.CancellationToken, host.ApplicationStopping);
         List<Task> loopTasks = [.. loops.Select(loop => loop(cancellation.Token))];
-        if (CallGate.NeedsLeader(context))
+        if (CallGate.ClientRequiresLeader(context))
             loopTasks.Add(FailOnLeaderLossAsync(cancellation.Token));
         try
         {

@@ -21,13 +21,13 @@ internal sealed class RpcMethodRegistry(
     /// <param name="path">The method's path in gRPC.</param>
     /// <param name="call">The service's method.</param>
     /// <param name="jsonPaths">The paths for JSON, below <c>/v3/</c>.</param>
-    public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
+    public void AddUnary<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "unary");
         gateway.Add(path, call, jsonPaths);
-        fastPath.Add(path, call);
+        fastPath.RegisterIfKvMethod(path, call);
         _registrations.Add(context => context.AddUnaryMethod(
             CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) => gate.RunAsync(callContext, request, call)));
     }
@@ -36,15 +36,15 @@ internal sealed class RpcMethodRegistry(
     /// Adds a unary call that may write its response itself. It is registered as a server stream, because a stream of one message looks the same to
     /// clients.
     /// </summary>
-    /// <inheritdoc cref="Add"/>
-    public void AddWithLargeResponse<TRequest, TResponse>(
+    /// <inheritdoc cref="AddUnary"/>
+    public void AddUnaryWithLargeResponse<TRequest, TResponse>(
         string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "unary");
         gateway.Add(path, call, jsonPaths);
-        fastPath.Add(path, call);
+        fastPath.RegisterIfKvMethod(path, call);
         _registrations.Add(context => context.AddServerStreamingMethod(
             CreateMethod<TRequest, TResponse>(MethodType.ServerStreaming, path), [], async (_, request, responses, callContext) =>
             {
@@ -56,35 +56,35 @@ internal sealed class RpcMethodRegistry(
     }
 
     /// <summary>Adds a gRPC call that wraps another call. It bypasses the gate, so its handler must pass the inner call through the gate.</summary>
-    public void AddWithoutGate<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+    public void AddUnaryWithoutCallGate<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         _registrations.Add(context => context.AddUnaryMethod(
             CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) => call(request, callContext)));
 
     /// <summary>Adds a server-streaming call.</summary>
-    /// <inheritdoc cref="Add"/>
-    public void AddStream<TRequest, TResponse>(
+    /// <inheritdoc cref="AddUnary"/>
+    public void AddServerStreaming<TRequest, TResponse>(
         string path, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "server_stream");
-        gateway.AddStream(path, call, jsonPaths);
+        gateway.AddServerStreaming(path, call, jsonPaths);
         _registrations.Add(context => context.AddServerStreamingMethod(
             CreateMethod<TRequest, TResponse>(MethodType.ServerStreaming, path), [],
             (_, request, responses, callContext) => gate.RunAsync(callContext, request, responses, call)));
     }
 
     /// <summary>Adds a bidirectional streaming call.</summary>
-    /// <inheritdoc cref="Add"/>
-    public void AddDuplex<TRequest, TResponse>(
+    /// <inheritdoc cref="AddUnary"/>
+    public void AddDuplexStreaming<TRequest, TResponse>(
         string path, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "bidi_stream");
-        gateway.AddDuplex(path, call, jsonPaths);
+        gateway.AddDuplexStreaming(path, call, jsonPaths);
         _registrations.Add(context => context.AddDuplexStreamingMethod(
             CreateMethod<TRequest, TResponse>(MethodType.DuplexStreaming, path), [],
             (_, requests, responses, callContext) => gate.RunAsync(callContext, requests, responses, call)));
@@ -101,6 +101,7 @@ internal sealed class RpcMethodRegistry(
         where TResponse : class, IMessage<TResponse>, new()
     {
         string[] parts = path.Split('/');
-        return new Method<TRequest, TResponse>(type, parts[^2], parts[^1], marshallers.For<TRequest>(), marshallers.For<TResponse>());
+        return new Method<TRequest, TResponse>(
+            type, parts[^2], parts[^1], marshallers.CreateMarshaller<TRequest>(), marshallers.CreateMarshaller<TResponse>());
     }
 }

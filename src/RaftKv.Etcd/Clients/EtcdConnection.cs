@@ -56,7 +56,7 @@ public sealed class EtcdConnection : IDisposable
     /// <summary>Lists the members.</summary>
     public Task<IReadOnlyList<EtcdMemberInfo>> ListMembersAsync(CancellationToken cancellationToken = default) =>
         CallAsync<IReadOnlyList<EtcdMemberInfo>>(async () =>
-            [.. (await _client.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)]);
+            [.. (await _client.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(ToMemberInfo)]);
 
     /// <summary>Puts a value under a key.</summary>
     public Task PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
@@ -79,7 +79,7 @@ public sealed class EtcdConnection : IDisposable
     /// <summary>Closes the connection.</summary>
     public void Dispose() => _client.DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private static EtcdMemberInfo Describe(ClusterMember member) =>
+    private static EtcdMemberInfo ToMemberInfo(ClusterMember member) =>
         new() { Id = member.Id, Name = member.Name, PeerUrls = member.PeerUrls, ClientUrls = member.ClientUrls, IsLearner = member.IsLearner };
 
     private async Task<T> CallAsync<T>(Func<Task<T>> call)

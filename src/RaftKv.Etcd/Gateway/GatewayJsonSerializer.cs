@@ -23,11 +23,11 @@ internal static class GatewayJsonSerializer
         T message = new();
         try
         {
-            CheckObjectCount(json);
+            RejectTooManyJsonObjects(json);
             JsonNode? node = JsonNode.Parse(json);
             if (node is not JsonObject fields)
                 throw MalformedError("expected an object");
-            Normalize(fields, message.Descriptor);
+            AdaptFieldsForProtobufParser(fields, message.Descriptor);
             return Parser.Parse<T>(fields.ToJsonString());
         }
         catch (Exception e) when (e is JsonException or InvalidProtocolBufferException or FormatException or ArgumentException
@@ -63,7 +63,7 @@ internal static class GatewayJsonSerializer
 
     // A parsed object takes a hundred times the memory of its text, so an oversized transaction is rejected before parsing. The limit allows two
     // objects per operation in each of a transaction's three lists.
-    private static void CheckObjectCount(ReadOnlySpan<byte> json)
+    private static void RejectTooManyJsonObjects(ReadOnlySpan<byte> json)
     {
         int objectBudget = 6 * StoreOptionLimits.TransactionOperationsMax;
         if (json.Count((byte)'{') <= objectBudget)
@@ -77,7 +77,7 @@ internal static class GatewayJsonSerializer
     }
 
     // Converts URL-safe and unpadded base64, which etcd's gateway accepts but the parser does not. Also rejects unknown enum names.
-    private static void Normalize(JsonObject fields, MessageDescriptor descriptor)
+    private static void AdaptFieldsForProtobufParser(JsonObject fields, MessageDescriptor descriptor)
     {
         foreach ((string name, JsonNode? value) in fields.ToArray())
         {
@@ -88,20 +88,20 @@ internal static class GatewayJsonSerializer
             if (value is JsonArray list && field.IsRepeated)
             {
                 for (int index = 0; index < list.Count; index++)
-                    NormalizeValue(list[index], field, changed => list[index] = changed);
+                    AdaptValueForProtobufParser(list[index], field, changed => list[index] = changed);
             }
             else
             {
-                NormalizeValue(value, field, changed => fields[name] = changed);
+                AdaptValueForProtobufParser(value, field, changed => fields[name] = changed);
             }
         }
     }
 
-    private static void NormalizeValue(JsonNode? value, FieldDescriptor field, Action<JsonNode> replace)
+    private static void AdaptValueForProtobufParser(JsonNode? value, FieldDescriptor field, Action<JsonNode> replace)
     {
         if (value is JsonObject nestedObject && field.FieldType == FieldType.Message)
         {
-            Normalize(nestedObject, field.MessageType);
+            AdaptFieldsForProtobufParser(nestedObject, field.MessageType);
             return;
         }
         // The parser reads numbers as doubles, which would round lease and member IDs. It reads strings exactly.

@@ -40,7 +40,7 @@ internal static class GatewayWebSocketHandler
         try
         {
             await IgnoreDisconnectAsync(() => handler(callContext)).ConfigureAwait(false);
-            await IgnoreDisconnectAsync(responseStream.EndAsync).ConfigureAwait(false);
+            await IgnoreDisconnectAsync(responseStream.FinishLineAndCloseAsync).ConfigureAwait(false);
         }
         finally
         {

@@ -25,7 +25,7 @@ internal readonly struct GrpcDeadline : IDisposable
     {
         (_http, _time) = (http, time);
         // The gRPC library treats a timeout of zero as no timeout.
-        if (GatewayCallContext.ParseTimeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
+        if (JsonGatewayCallContext.ParseGrpcTimeoutHeader(http.Request.Headers) is not { Ticks: > 0 } timeout)
             return;
         (_timeout, _startedAt) = (timeout, time.GetTimestamp());
         _source = new CancellationTokenSource(timeout, time);
@@ -39,16 +39,16 @@ internal readonly struct GrpcDeadline : IDisposable
     public bool HasPassed => RemainingTime == TimeSpan.Zero;
 
     /// <summary>Canceled at the deadline, or when the client disconnects.</summary>
-    public CancellationToken CallToken => _source?.Token ?? _http.RequestAborted;
+    public CancellationToken DeadlineOrDisconnectToken => _source?.Token ?? _http.RequestAborted;
 
     /// <summary>The token for reading the request. It covers only the deadline, because a read fails anyway when the client disconnects.</summary>
-    public CancellationToken ReadToken => _source?.Token ?? CancellationToken.None;
+    public CancellationToken RequestReadToken => _source?.Token ?? CancellationToken.None;
 
     /// <summary>
     /// Prepares the call for the next handler, which starts its own timer. It writes the remaining time to the header, as a proxy does.
     /// </summary>
     /// <returns>False if the deadline has passed. The call has then been ended.</returns>
-    public bool TryPropagate()
+    public bool TryPassToNextHandler()
     {
         if (RemainingTime is not { } remaining)
             return true;

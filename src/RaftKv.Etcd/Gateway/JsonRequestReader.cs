@@ -20,7 +20,7 @@ internal sealed class JsonRequestReader<T>(PipeReader body, int bytesMax) : IAsy
         {
             ReadResult readResult = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> buffer = readResult.Buffer;
-            if (JsonFraming.FindFirstValue(buffer, readResult.IsCompleted) is { } value)
+            if (JsonValueBoundaryFinder.FindFirstCompleteValue(buffer, readResult.IsCompleted) is { } value)
             {
                 byte[] json = value.ToArray();
                 body.AdvanceTo(value.End);

@@ -22,7 +22,7 @@ internal sealed class WebSocketLineStream(WebSocket socket, CancellationToken ab
     public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
     /// <summary>Finishes the last line and sends the close message.</summary>
-    public async Task EndAsync()
+    public async Task FinishLineAndCloseAsync()
     {
         if (_isMidLine)
             await WriteAsync("\n"u8.ToArray(), abortToken).ConfigureAwait(false);

@@ -14,7 +14,7 @@ namespace RaftKv.Etcd.Http;
 
 /// <summary>Serves <c>/version</c>, <c>/health</c>, <c>/livez</c> and <c>/readyz</c>.</summary>
 internal sealed class HealthEndpoints(
-    KeyValueStore store, MemberRegistry members, EtcdAlarmAdapter alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
+    KeyValueStore store, EtcdMemberRegistry members, EtcdAlarmAdapter alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
 {
     private const string SerializableReadCheck = "serializable_read";
     private const string LinearizableReadCheck = "linearizable_read";
@@ -60,13 +60,13 @@ internal sealed class HealthEndpoints(
             reason = $"ALARM {raisedAlarm}";
         else if (!isSerializable && store.Leader is null)
             reason = "RAFT NO LEADER";
-        else if (await TryReadAsync(isSerializable, context.RequestAborted).ConfigureAwait(false) is { } failure)
+        else if (await ProbeReadForErrorAsync(isSerializable, context.RequestAborted).ConfigureAwait(false) is { } failure)
             reason = "RANGE ERROR:" + failure;
         context.Response.ContentType = "text/plain; charset=utf-8";
         context.Response.StatusCode = reason.Length == 0 ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-        metrics.RecordProbe(reason.Length == 0);
+        metrics.RecordHealthProbe(reason.Length == 0);
         string health = reason.Length == 0 ? "true" : "false";
-        await context.Response.WriteAsync($$"""{"health":"{{health}}","reason":{{Quote(reason)}}}""").ConfigureAwait(false);
+        await context.Response.WriteAsync($$"""{"health":"{{health}}","reason":{{ToJsonString(reason)}}}""").ConfigureAwait(false);
     }
 
     private async Task ServeChecksAsync(HttpContext context, string[] checks)
@@ -83,7 +83,7 @@ internal sealed class HealthEndpoints(
         foreach (string check in checks.Where(check => (requestedCheck ?? check) == check && !context.Request.Query["exclude"].Contains(check)))
         {
             string? failure = await RunCheckAsync(check, context.RequestAborted).ConfigureAwait(false);
-            metrics.RecordProbe(checks == LivenessChecks ? "livez" : "readyz", check, failure is null);
+            metrics.RecordHealthProbe(checks == LivenessChecks ? "livez" : "readyz", check, failure is null);
             hasFailedCheck |= failure is not null;
             lines.Append(failure is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {failure}\n");
         }
@@ -95,15 +95,15 @@ internal sealed class HealthEndpoints(
 
     private async ValueTask<string?> RunCheckAsync(string check, CancellationToken cancellationToken) => check switch
     {
-        SerializableReadCheck => await TryReadAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
-        LinearizableReadCheck => await TryReadAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
+        SerializableReadCheck => await ProbeReadForErrorAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
+        LinearizableReadCheck => await ProbeReadForErrorAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
         CorruptionCheck when alarms.ActiveAlarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt) => "alarm activated: CORRUPT",
         CorruptionCheck => store.Status.IsRebuilding ? "the store differs from the majority's and is being rebuilt" : null,
-        _ => members.IsLearner ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
+        _ => members.IsSelfManuallyPromotedLearner ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
     };
 
     // Returns the error text, or null if the read succeeds.
-    private async ValueTask<string?> TryReadAsync(bool isSerializable, CancellationToken cancellationToken)
+    private async ValueTask<string?> ProbeReadForErrorAsync(bool isSerializable, CancellationToken cancellationToken)
     {
         try
         {
@@ -116,5 +116,5 @@ internal sealed class HealthEndpoints(
         }
     }
 
-    private static string Quote(string text) => $"\"{JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
+    private static string ToJsonString(string text) => $"\"{JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
 }

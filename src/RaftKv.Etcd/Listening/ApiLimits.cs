@@ -33,16 +33,16 @@ internal sealed class ApiLimits(RequestMemoryLimiter? memoryLimiter, ILogger<Api
         (KestrelLimitsSnapshot initialLimits, KestrelLimitsSnapshot currentLimits) = (_initialLimits!, KestrelLimitsSnapshot.Of(limits));
         _isApiOnlyServer = true;
         RelaxLimits(limits, memoryLimiter);
-        if (currentLimits.StreamsMax != initialLimits.StreamsMax)
-            limits.Http2.MaxStreamsPerConnection = currentLimits.StreamsMax;
+        if (currentLimits.StreamsPerConnectionMax != initialLimits.StreamsPerConnectionMax)
+            limits.Http2.MaxStreamsPerConnection = currentLimits.StreamsPerConnectionMax;
         if (currentLimits.KeepAliveTimeout != initialLimits.KeepAliveTimeout)
             limits.KeepAliveTimeout = currentLimits.KeepAliveTimeout;
-        if (currentLimits.BodyBytes != initialLimits.BodyBytes)
-            limits.MaxRequestBodySize = currentLimits.BodyBytes;
-        if (currentLimits.BodyRate != initialLimits.BodyRate)
-            limits.MinRequestBodyDataRate = currentLimits.BodyRate;
-        if (currentLimits.ResponseRate != initialLimits.ResponseRate)
-            limits.MinResponseDataRate = currentLimits.ResponseRate;
+        if (currentLimits.RequestBodyBytesMax != initialLimits.RequestBodyBytesMax)
+            limits.MaxRequestBodySize = currentLimits.RequestBodyBytesMax;
+        if (currentLimits.RequestBodyRateMin != initialLimits.RequestBodyRateMin)
+            limits.MinRequestBodyDataRate = currentLimits.RequestBodyRateMin;
+        if (currentLimits.ResponseRateMin != initialLimits.ResponseRateMin)
+            limits.MinResponseDataRate = currentLimits.ResponseRateMin;
     }
 
     /// <summary>The last connection middleware of an API port. Kestrel calls it once, when it binds the port.</summary>
@@ -50,9 +50,9 @@ internal sealed class ApiLimits(RequestMemoryLimiter? memoryLimiter, ILogger<Api
     {
         if (_isApiOnlyServer)
             return httpHandler;
-        object? context = CloneField(httpHandler.Target, "ServiceContext");
-        object? limits = CloneField(CloneField(context, nameof(KestrelServerOptions)), nameof(KestrelServerLimits));
-        if (CloneField(limits, nameof(Http2Limits)) is null)
+        object? context = ReplaceFieldWithClone(httpHandler.Target, "ServiceContext");
+        object? limits = ReplaceFieldWithClone(ReplaceFieldWithClone(context, nameof(KestrelServerOptions)), nameof(KestrelServerLimits));
+        if (ReplaceFieldWithClone(limits, nameof(Http2Limits)) is null)
             ApiLog.LimitsKept(logger);
         else
             RelaxLimits((KestrelServerLimits)limits!, memoryLimiter);
@@ -71,7 +71,7 @@ internal sealed class ApiLimits(RequestMemoryLimiter? memoryLimiter, ILogger<Api
 
     // Replaces the owner's field of the given type with a shallow copy. Returns the copy, or null if there is no such field.
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that was trimmed is reported in the log.")]
-    private static object? CloneField(object? owner, string typeName)
+    private static object? ReplaceFieldWithClone(object? owner, string typeName)
     {
         FieldInfo? field = owner?.GetType().GetFields(InstanceMemberFlags).FirstOrDefault(field => field.FieldType.Name == typeName);
         if (field?.GetValue(owner) is not { } sharedValue)
@@ -82,7 +82,8 @@ internal sealed class ApiLimits(RequestMemoryLimiter? memoryLimiter, ILogger<Api
     }
 
     private sealed record KestrelLimitsSnapshot(
-        int StreamsMax, TimeSpan KeepAliveTimeout, long? BodyBytes, MinDataRate? BodyRate, MinDataRate? ResponseRate)
+        int StreamsPerConnectionMax, TimeSpan KeepAliveTimeout, long? RequestBodyBytesMax, MinDataRate? RequestBodyRateMin,
+        MinDataRate? ResponseRateMin)
     {
         public static KestrelLimitsSnapshot Of(KestrelServerLimits limits) => new(
             limits.Http2.MaxStreamsPerConnection, limits.KeepAliveTimeout, limits.MaxRequestBodySize, limits.MinRequestBodyDataRate,

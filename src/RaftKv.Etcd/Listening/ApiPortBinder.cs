@@ -18,7 +18,7 @@ namespace RaftKv.Etcd.Listening;
 internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvider services)
 {
     /// <summary>On a server that is shared with an application, whether its endpoint defaults have enabled TLS.</summary>
-    public Func<ListenOptions, bool> HasDefaultTls { get; init; } = static _ => false;
+    public Func<ListenOptions, bool> HasTlsFromEndpointDefaults { get; init; } = static _ => false;
 
     /// <summary>On a server that is shared with an application, the middleware that lifts its limits for one port.</summary>
     public Func<ConnectionDelegate, ConnectionDelegate> RelaxLimitsMiddleware { get; init; } = static http => http;
@@ -41,17 +41,17 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     private void ListenWithoutTls(EndPoint address)
     {
         SharedPortListenerFactory listenerFactory = services.GetRequiredService<SharedPortListenerFactory>();
-        kestrel.Listen(listenerFactory.Add(address, PortProtocol.Http1), listen =>
+        kestrel.Listen(listenerFactory.Add(address, ConnectionProtocol.Http1), listen =>
         {
             // This endpoint also receives the TLS connections. If the application's endpoint defaults enable TLS, those connections negotiate
             // HTTP/1.1 or HTTP/2.
-            bool isSecure = HasDefaultTls(listen);
+            bool isSecure = HasTlsFromEndpointDefaults(listen);
             listen.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
             if (isSecure)
                 listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
             listen.Use(RelaxLimitsMiddleware);
         });
-        kestrel.Listen(listenerFactory.Add(address, PortProtocol.Http2), listen =>
+        kestrel.Listen(listenerFactory.Add(address, ConnectionProtocol.Http2), listen =>
         {
             listen.Protocols = HttpProtocols.Http2;
             listen.Use(next => connection => DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
@@ -64,10 +64,10 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
         ServerCertificateProvider certificateProvider =
             new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
         if (tls.TrustedRootsFile is not null)
-            services.GetService<UnprotectedApiWarningService>()?.RequiresCertificates = true;
-        kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.Add(address, PortProtocol.Tls) ?? address, listen =>
+            services.GetService<UnprotectedApiWarningService>()?.AnyPortRequiresClientCertificate = true;
+        kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.Add(address, ConnectionProtocol.Tls) ?? address, listen =>
         {
-            if (HasDefaultTls(listen))
+            if (HasTlsFromEndpointDefaults(listen))
             {
                 throw new InvalidOperationException(
                     $"The etcd API at {address} has two TLS settings: EtcdTls, and UseHttps in ConfigureEndpointDefaults. To use EtcdTls, call "
@@ -75,9 +75,10 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
             }
             listen.UseHttps(new TlsHandshakeCallbackOptions
             {
-                OnConnection = context => ValueTask.FromResult(RestrictProtocols(certificateProvider.GetTlsOptions(context.Connection), services)),
+                OnConnection = context =>
+                    ValueTask.FromResult(OfferOnlyHttp1UntilServing(certificateProvider.GetTlsOptions(context.Connection), services)),
             });
-            listen.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificateProvider.CreateMonitorMiddleware);
+            listen.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificateProvider.CreateTrustMonitorMiddleware);
             listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
         });
     }
@@ -85,17 +86,17 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     // gRPC clients send calls to any member that completes the HTTP/2 handshake. So a member delays the handshake until it can serve.
     private static async Task DelayUntilServingAsync(MemberStartupService startup, ConnectionContext connection, ConnectionDelegate next)
     {
-        if (startup.BlocksCalls)
+        if (startup.MustCallsWaitForStartup)
             await startup.ServingStarted.WaitAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!startup.BlocksCalls)
+        if (!startup.MustCallsWaitForStartup)
             await next(connection).ConfigureAwait(false);
     }
 
     // The TLS counterpart of DelayUntilServingAsync: offers only HTTP/1.1 until the member can serve. Delaying HTTP/2 instead would block probes,
     // which choose it too.
-    private static SslServerAuthenticationOptions RestrictProtocols(SslServerAuthenticationOptions options, IServiceProvider services)
+    private static SslServerAuthenticationOptions OfferOnlyHttp1UntilServing(SslServerAuthenticationOptions options, IServiceProvider services)
     {
-        if (services.GetService<MemberStartupService>() is { BlocksCalls: true })
+        if (services.GetService<MemberStartupService>() is { MustCallsWaitForStartup: true })
             options.ApplicationProtocols = [SslApplicationProtocol.Http11];
         return options;
     }

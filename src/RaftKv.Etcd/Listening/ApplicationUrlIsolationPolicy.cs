@@ -91,7 +91,7 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
             throw new InvalidOperationException(
                 $"The application cannot listen at {url}: an address must begin with http or https, and must have no path.");
         }
-        void TagConnections(ListenOptions listenOptions)
+        void TagApplicationConnections(ListenOptions listenOptions)
         {
             listenOptions.Use(next => connection =>
             {
@@ -103,14 +103,14 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
         }
         _isListening = true;
         if (url.IsUnixPipe)
-            kestrel.ListenUnixSocket(url.UnixPipePath, TagConnections);
+            kestrel.ListenUnixSocket(url.UnixPipePath, TagApplicationConnections);
         else if (url.IsNamedPipe)
-            kestrel.ListenNamedPipe(url.NamedPipeName, TagConnections);
+            kestrel.ListenNamedPipe(url.NamedPipeName, TagApplicationConnections);
         else if ($".{url.Host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase))
-            kestrel.ListenLocalhost(url.Port, TagConnections);
+            kestrel.ListenLocalhost(url.Port, TagApplicationConnections);
         else if (IPAddress.TryParse(url.Host, out IPAddress? address))
-            kestrel.Listen(address, url.Port, TagConnections);
+            kestrel.Listen(address, url.Port, TagApplicationConnections);
         else
-            kestrel.ListenAnyIP(url.Port, TagConnections);
+            kestrel.ListenAnyIP(url.Port, TagApplicationConnections);
     }
 }

@@ -8,15 +8,15 @@ namespace RaftKv.Etcd.Listening;
 /// </summary>
 internal static class AuthorityHeaderRewriter
 {
-    private const int AuthorityIndex = 1;
+    private const int AuthorityHpackTableIndex = 1;
 
     // The Huffman codes (RFC 7541, appendix B) of "http://" and "https://", and of their equally long replacements "httpx--" and "httpsx--".
-    private const int HttpCodeBitCount = 41;
-    private const int HttpsCodeBitCount = 46;
+    private const int HttpHuffmanBitCount = 41;
+    private const int HttpsHuffmanBitCount = 46;
     private const ulong HttpHuffmanCode = 0b100111_01001_01001_101011_1011100_011000_011000;
-    private const ulong HttpReplacementCode = 0b100111_01001_01001_101011_1111001_010110_010110;
+    private const ulong HttpReplacementHuffmanCode = 0b100111_01001_01001_101011_1111001_010110_010110;
     private const ulong HttpsHuffmanCode = 0b100111_01001_01001_101011_01000_1011100_011000_011000;
-    private const ulong HttpsReplacementCode = 0b100111_01001_01001_101011_01000_1111001_010110_010110;
+    private const ulong HttpsReplacementHuffmanCode = 0b100111_01001_01001_101011_01000_1111001_010110_010110;
 
     /// <summary>Repairs the host in a header block. Returns false if it needs no repair, or if the block is malformed.</summary>
     public static bool TryRepair(Span<byte> block)
@@ -27,27 +27,27 @@ internal static class AuthorityHeaderRewriter
             byte kind = block[offset];
             if (kind >= 0x80)
             {
-                if (ReadNumber(block, ref offset, 7) < 0)
+                if (ReadHpackInteger(block, ref offset, 7) < 0)
                     return false;
                 continue;
             }
             if (kind is >= 0x20 and < 0x40)
             {
-                if (ReadNumber(block, ref offset, 5) < 0)
+                if (ReadHpackInteger(block, ref offset, 5) < 0)
                     return false;
                 continue;
             }
-            int nameIndex = ReadNumber(block, ref offset, kind >= 0x40 ? 6 : 4);
-            if (nameIndex < 0 || (nameIndex == 0 && ReadText(block, ref offset, out _).IsEmpty))
+            int nameIndex = ReadHpackInteger(block, ref offset, kind >= 0x40 ? 6 : 4);
+            if (nameIndex < 0 || (nameIndex == 0 && ReadHpackString(block, ref offset, out _).IsEmpty))
                 return false;
-            Span<byte> value = ReadText(block, ref offset, out bool isCompressed);
-            if (nameIndex == AuthorityIndex)
-                return isCompressed ? RepairCompressed(value) : RepairPlain(value);
+            Span<byte> value = ReadHpackString(block, ref offset, out bool isCompressed);
+            if (nameIndex == AuthorityHpackTableIndex)
+                return isCompressed ? TryRepairHuffmanHost(value) : TryRepairLiteralHost(value);
         }
         return false;
     }
 
-    private static bool RepairPlain(Span<byte> host)
+    private static bool TryRepairLiteralHost(Span<byte> host)
     {
         int schemeLength = host.StartsWith("http://"u8) ? 4 : host.StartsWith("https://"u8) ? 5 : 0;
         if (schemeLength == 0)
@@ -56,24 +56,24 @@ internal static class AuthorityHeaderRewriter
         return true;
     }
 
-    private static bool RepairCompressed(Span<byte> host)
+    private static bool TryRepairHuffmanHost(Span<byte> host)
     {
         if (host.Length < sizeof(ulong))
             return false;
         ulong leadingBits = BinaryPrimitives.ReadUInt64BigEndian(host);
-        ulong xorMask = (leadingBits >> (64 - HttpCodeBitCount)) == HttpHuffmanCode
-            ? (HttpHuffmanCode ^ HttpReplacementCode) << (64 - HttpCodeBitCount)
-            : (leadingBits >> (64 - HttpsCodeBitCount)) == HttpsHuffmanCode
-                ? (HttpsHuffmanCode ^ HttpsReplacementCode) << (64 - HttpsCodeBitCount)
+        ulong xorMask = (leadingBits >> (64 - HttpHuffmanBitCount)) == HttpHuffmanCode
+            ? (HttpHuffmanCode ^ HttpReplacementHuffmanCode) << (64 - HttpHuffmanBitCount)
+            : (leadingBits >> (64 - HttpsHuffmanBitCount)) == HttpsHuffmanCode
+                ? (HttpsHuffmanCode ^ HttpsReplacementHuffmanCode) << (64 - HttpsHuffmanBitCount)
                 : 0;
         BinaryPrimitives.WriteUInt64BigEndian(host, leadingBits ^ xorMask);
         return xorMask != 0;
     }
 
-    private static Span<byte> ReadText(Span<byte> block, ref int offset, out bool isCompressed)
+    private static Span<byte> ReadHpackString(Span<byte> block, ref int offset, out bool isCompressed)
     {
         isCompressed = offset < block.Length && block[offset] >= 0x80;
-        int length = ReadNumber(block, ref offset, 7);
+        int length = ReadHpackInteger(block, ref offset, 7);
         if (length < 0 || length > block.Length - offset)
         {
             offset = block.Length;
@@ -84,7 +84,7 @@ internal static class AuthorityHeaderRewriter
     }
 
     // Reads an HPACK integer (RFC 7541, section 5.1). Returns -1 if it is truncated or too large for a header.
-    private static int ReadNumber(ReadOnlySpan<byte> block, ref int offset, int prefixBits)
+    private static int ReadHpackInteger(ReadOnlySpan<byte> block, ref int offset, int prefixBits)
     {
         if (offset >= block.Length)
             return -1;

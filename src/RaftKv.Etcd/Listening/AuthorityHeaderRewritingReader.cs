@@ -11,27 +11,27 @@ namespace RaftKv.Etcd.Listening;
 internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeReader
 {
     private const int FrameHeaderBytes = 9;
-    private const byte HeadersFrame = 1;
+    private const byte HeadersFrameType = 1;
     private const byte PaddedFlag = 0x08;
     private const byte PriorityFlag = 0x20;
 
     private bool _isPassThrough;
     private bool _isPrefaceRead;
     private bool _isRepairing;
-    private ReadOnlySequence<byte> _returnedBuffer;
+    private ReadOnlySequence<byte> _bufferGivenToCaller;
 
     // The number of bytes, from the start of the buffer, that were inspected and may be passed on. It exceeds the buffer's length while the rest of a
     // frame other than HEADERS is still arriving.
     private long _inspectedBytes;
 
-    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+    private static ReadOnlySpan<byte> Http2Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         while (true)
         {
             ReadResult readResult = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
-            if (TryForward(readResult, out ReadResult forwardedResult))
+            if (TryForwardInspectedBytes(readResult, out ReadResult forwardedResult))
                 return forwardedResult;
         }
     }
@@ -40,7 +40,7 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
     {
         while (inner.TryRead(out ReadResult readResult))
         {
-            if (TryForward(readResult, out result))
+            if (TryForwardInspectedBytes(readResult, out result))
                 return true;
         }
         result = default;
@@ -52,7 +52,7 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
         if (!_isPassThrough)
-            _inspectedBytes -= _returnedBuffer.Slice(0, consumed).Length;
+            _inspectedBytes -= _bufferGivenToCaller.Slice(0, consumed).Length;
         inner.AdvanceTo(consumed, examined);
     }
 
@@ -63,7 +63,7 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
     public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
 
     // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
-    private bool TryForward(ReadResult readResult, out ReadResult forwardedResult)
+    private bool TryForwardInspectedBytes(ReadResult readResult, out ReadResult forwardedResult)
     {
         forwardedResult = readResult;
         if (_isPassThrough)
@@ -71,12 +71,12 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
         InspectFrames(readResult.Buffer);
         if (_isPassThrough || readResult.IsCompleted || readResult.IsCanceled)
         {
-            _returnedBuffer = readResult.Buffer;
+            _bufferGivenToCaller = readResult.Buffer;
             return true;
         }
-        _returnedBuffer = readResult.Buffer.Slice(0, Math.Min(_inspectedBytes, readResult.Buffer.Length));
-        forwardedResult = new ReadResult(_returnedBuffer, readResult.IsCanceled, readResult.IsCompleted);
-        if (!_returnedBuffer.IsEmpty)
+        _bufferGivenToCaller = readResult.Buffer.Slice(0, Math.Min(_inspectedBytes, readResult.Buffer.Length));
+        forwardedResult = new ReadResult(_bufferGivenToCaller, readResult.IsCanceled, readResult.IsCompleted);
+        if (!_bufferGivenToCaller.IsEmpty)
             return true;
         inner.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.End);
         return false;
@@ -86,18 +86,18 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
     {
         if (!_isPrefaceRead)
         {
-            if (buffer.Length < Preface.Length)
+            if (buffer.Length < Http2Preface.Length)
                 return;
             _isPrefaceRead = true;
-            _isPassThrough = !buffer.Slice(0, Preface.Length).ToArray().AsSpan().SequenceEqual(Preface);
-            _inspectedBytes = Preface.Length;
+            _isPassThrough = !buffer.Slice(0, Http2Preface.Length).ToArray().AsSpan().SequenceEqual(Http2Preface);
+            _inspectedBytes = Http2Preface.Length;
         }
         Span<byte> header = stackalloc byte[FrameHeaderBytes];
         while (!_isPassThrough && buffer.Length - _inspectedBytes >= FrameHeaderBytes)
         {
             buffer.Slice(_inspectedBytes, FrameHeaderBytes).CopyTo(header);
             int length = (header[0] << 16) | (header[1] << 8) | header[2];
-            if (header[3] == HeadersFrame)
+            if (header[3] == HeadersFrameType)
             {
                 // Hold back a HEADERS frame until it is complete.
                 if (buffer.Length - _inspectedBytes - FrameHeaderBytes < length)

@@ -16,10 +16,10 @@ internal sealed class CertificateRejectionResponder
 {
     private const int RequestBytesMax = 16 * 1024;
     private const int FrameHeaderBytes = 9;
-    private const byte DataFrame = 0;
-    private const byte HeadersFrame = 1;
-    private const byte SettingsFrame = 4;
-    private const byte GoAwayFrame = 7;
+    private const byte DataFrameType = 0;
+    private const byte HeadersFrameType = 1;
+    private const byte SettingsFrameType = 4;
+    private const byte GoAwayFrameType = 7;
     private const byte EndStreamFlag = 1;
     private const byte EndHeadersFlag = 4;
 
@@ -28,7 +28,7 @@ internal sealed class CertificateRejectionResponder
     /// <summary>Why the connection is rejected, or null if it is accepted.</summary>
     public string? Reason { get; set; }
 
-    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+    private static ReadOnlySpan<byte> Http2Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
     /// <summary>The connection middleware. Install it directly after TLS.</summary>
     public static ConnectionDelegate CreateMiddleware(ConnectionDelegate next) => connection =>
@@ -65,16 +65,16 @@ internal sealed class CertificateRejectionResponder
     private static byte[]? BuildResponse(ReadOnlySpan<byte> request, string text)
     {
         byte[] body = Encoding.UTF8.GetBytes($"{text}\n");
-        if (Preface.StartsWith(request))
+        if (Http2Preface.StartsWith(request))
             return null;
-        if (!request.StartsWith(Preface))
+        if (!request.StartsWith(Http2Preface))
         {
             string head = $"HTTP/1.1 403 Forbidden\r\nContent-Type: text/plain\r\nContent-Length: {body.Length}\r\nConnection: close\r\n\r\n";
             return [.. Encoding.ASCII.GetBytes(head), .. body];
         }
-        for (ReadOnlySpan<byte> frames = request[Preface.Length..]; frames.Length >= FrameHeaderBytes;)
+        for (ReadOnlySpan<byte> frames = request[Http2Preface.Length..]; frames.Length >= FrameHeaderBytes;)
         {
-            if (frames[3] == HeadersFrame)
+            if (frames[3] == HeadersFrameType)
                 return BuildHttp2Response(frames[5..FrameHeaderBytes], text, body);
             int length = (int)(BinaryPrimitives.ReadUInt32BigEndian(frames) >> 8);
             frames = frames[Math.Min(frames.Length, FrameHeaderBytes + length)..];
@@ -95,9 +95,9 @@ internal sealed class CertificateRejectionResponder
         ];
         return
         [
-            .. EncodeFrame(SettingsFrame, 0, connectionStreamId, []), .. EncodeFrame(HeadersFrame, EndHeadersFlag, streamId, fields),
-            .. EncodeFrame(DataFrame, EndStreamFlag, streamId, body),
-            .. EncodeFrame(GoAwayFrame, 0, connectionStreamId, [.. streamId, .. noError]),
+            .. EncodeFrame(SettingsFrameType, 0, connectionStreamId, []), .. EncodeFrame(HeadersFrameType, EndHeadersFlag, streamId, fields),
+            .. EncodeFrame(DataFrameType, EndStreamFlag, streamId, body),
+            .. EncodeFrame(GoAwayFrameType, 0, connectionStreamId, [.. streamId, .. noError]),
         ];
     }
 

@@ -19,11 +19,11 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
     private readonly Dictionary<ConnectionContext, (object Port, LinkedListNode<ConnectionContext> IdleNode)> _openConnections = [];
     private readonly Dictionary<object, int> _countByPort = [];
     private readonly LinkedList<ConnectionContext> _idleConnections = [];
-    private long? _warnedAt;
+    private long? _lastWarningTimestamp;
 
     /// <summary>Counts a connection until it is closed.</summary>
     /// <returns>The connection to close, which may be the new one, or null if the limit is not exceeded.</returns>
-    public ConnectionContext? Admit(ConnectionContext connection, object port)
+    public ConnectionContext? AddAndPickConnectionToClose(ConnectionContext connection, object port)
     {
         ConnectionContext? evictedConnection = null;
         lock (_lock)
@@ -32,9 +32,10 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
             int portConnectionCount = _countByPort[port] = _countByPort.GetValueOrDefault(port) + 1;
             if (_openConnections.Count > options.Value.ConnectionsMax && portConnectionCount > GuaranteedConnectionsPerPort)
                 Remove(evictedConnection = _idleConnections.First!.Value);
-            if (evictedConnection is not null && (_warnedAt is not { } lastWarnedAt || time.GetElapsedTime(lastWarnedAt) > WarningInterval))
+            if (evictedConnection is not null
+                && (_lastWarningTimestamp is not { } lastWarnedAt || time.GetElapsedTime(lastWarnedAt) > WarningInterval))
             {
-                _warnedAt = time.GetTimestamp();
+                _lastWarningTimestamp = time.GetTimestamp();
                 ApiLog.ConnectionsLimited(logger, options.Value.ConnectionsMax);
             }
         }
@@ -47,7 +48,7 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
     }
 
     /// <summary>Records that a client has sent its first bytes.</summary>
-    public void MarkActive(ConnectionContext connection)
+    public void MarkFirstBytesReceived(ConnectionContext connection)
     {
         lock (_lock)
         {

@@ -15,15 +15,15 @@ namespace RaftKv.Etcd.Listening;
 /// </summary>
 internal sealed class ServerCertificateProvider
 {
-    private readonly EtcdTls _files;
+    private readonly EtcdTls _tlsFiles;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Lock _lock = new();
-    private readonly CertificateMonitor _monitor = new();
+    private readonly ConnectionTrustMonitor _monitor = new();
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _currentCertificates;
     private string _filesFingerprint;
     private string? _lastReloadError;
-    private string? _lastCheckError;
+    private string? _lastTrustCheckError;
     private ITimer? _timer;
     private int _monitoredConnectionCount;
 
@@ -31,7 +31,7 @@ internal sealed class ServerCertificateProvider
     /// <exception cref="CryptographicException">A file has the wrong content, or the certificate and the key do not match.</exception>
     public ServerCertificateProvider(EtcdTls files, TimeProvider time, ILogger logger)
     {
-        (_files, _time, _logger) = (files, time, logger);
+        (_tlsFiles, _time, _logger) = (files, time, logger);
         SecretFileValidator.RequireExists("The certificate file", files.CertificateFile);
         SecretFileValidator.RequireExists("The key file", files.KeyFile);
         if (files.TrustedRootsFile is { } trustedRootsFile)
@@ -52,8 +52,8 @@ internal sealed class ServerCertificateProvider
         {
             ServerCertificateContext = serverCertificate,
             ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
-            EnabledSslProtocols = _files.Policy.Protocols,
-            CipherSuitesPolicy = _files.Policy.CipherSuites,
+            EnabledSslProtocols = _tlsFiles.Policy.Protocols,
+            CipherSuitesPolicy = _tlsFiles.Policy.CipherSuites,
         };
         if (trustPolicy is null)
             return options;
@@ -64,50 +64,52 @@ internal sealed class ServerCertificateProvider
         options.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
         {
             rejectionResponder.Reason = CertificateUtilities.FindTrustError(certificate, chain, errors)
-                ?? _files.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
+                ?? _tlsFiles.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
             if (rejectionResponder.Reason is { } refusal)
                 ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
             else
-                connection.Features.Set(new CertificateMonitor.VerifiedChain(chain!, wasDialed: false, needsAnchor: true));
+                connection.Features.Set(new ConnectionTrustMonitor.VerifiedCertificateChain(chain!, wasDialed: false, needsAnchor: true));
             return true;
         };
         return options;
     }
 
     /// <summary>The connection middleware that closes a connection once its certificate is no longer trusted. Install it after TLS.</summary>
-    public ConnectionDelegate CreateMonitorMiddleware(ConnectionDelegate next) => connection =>
-        connection.Features.Get<CertificateMonitor.VerifiedChain>() is { } verifiedChain
-            ? MonitorAsync(connection, verifiedChain, next)
+    public ConnectionDelegate CreateTrustMonitorMiddleware(ConnectionDelegate next) => connection =>
+        connection.Features.Get<ConnectionTrustMonitor.VerifiedCertificateChain>() is { } verifiedChain
+            ? RunWhileTrustedAsync(connection, verifiedChain, next)
             : next(connection);
 
-    private async Task MonitorAsync(ConnectionContext connection, CertificateMonitor.VerifiedChain verifiedChain, ConnectionDelegate next)
+    private async Task RunWhileTrustedAsync(
+        ConnectionContext connection, ConnectionTrustMonitor.VerifiedCertificateChain verifiedChain, ConnectionDelegate next)
     {
-        _monitor.Add(verifiedChain, reason =>
+        _monitor.StartMonitoring(verifiedChain, reason =>
         {
             ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, reason);
             connection.Abort(new ConnectionAbortedException(reason));
         });
-        AdjustMonitoredCount(1);
+        AdjustMonitoredConnectionCount(1);
         try
         {
             await next(connection).ConfigureAwait(false);
         }
         finally
         {
-            _monitor.Remove(verifiedChain);
-            AdjustMonitoredCount(-1);
+            _monitor.StopMonitoring(verifiedChain);
+            AdjustMonitoredConnectionCount(-1);
         }
     }
 
     // The timer exists only while connections are open, so it ends with the server.
-    private void AdjustMonitoredCount(int delta)
+    private void AdjustMonitoredConnectionCount(int delta)
     {
         lock (_lock)
         {
             _monitoredConnectionCount += delta;
             if (_monitoredConnectionCount > 0)
             {
-                _timer ??= _time.CreateTimer(_ => CheckConnections(), null, CertificateMonitor.CheckInterval, CertificateMonitor.CheckInterval);
+                _timer ??= _time.CreateTimer(
+                    _ => CloseUntrustedConnections(), null, ConnectionTrustMonitor.CheckInterval, ConnectionTrustMonitor.CheckInterval);
                 return;
             }
             _timer?.Dispose();
@@ -116,19 +118,19 @@ internal sealed class ServerCertificateProvider
     }
 
     [SuppressMessage("Design", "CA1031", Justification = "An exception in a timer's callback would end the host's process.")]
-    private void CheckConnections()
+    private void CloseUntrustedConnections()
     {
         try
         {
             X509Certificate2Collection trustedRoots = GetOrReload().Trust!.CustomTrustStore;
-            _monitor.CloseUntrustedConnections(trustedRoots, trustedRoots, _files.Policy);
-            _lastCheckError = null;
+            _monitor.CloseUntrustedConnections(trustedRoots, trustedRoots, _tlsFiles.Policy);
+            _lastTrustCheckError = null;
         }
         catch (Exception e)
         {
-            if (_lastCheckError != e.Message)
-                ApiLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
-            _lastCheckError = e.Message;
+            if (_lastTrustCheckError != e.Message)
+                ApiLog.CertificatesKept(_logger, _tlsFiles.CertificateFile, e.Message);
+            _lastTrustCheckError = e.Message;
         }
     }
 
@@ -142,32 +144,32 @@ internal sealed class ServerCertificateProvider
                 if (fingerprint != _filesFingerprint)
                 {
                     (_currentCertificates, _filesFingerprint) = (ReadCertificates(), fingerprint);
-                    string summary = CertificateUtilities.Summarize(
+                    string summary = CertificateUtilities.DescribeCertificateAndRoots(
                         _currentCertificates.Own.TargetCertificate, _currentCertificates.Trust?.CustomTrustStore);
-                    NodeLog.CertificatesReloaded(_logger, _files.CertificateFile, summary);
+                    NodeLog.CertificatesReloaded(_logger, _tlsFiles.CertificateFile, summary);
                 }
                 _lastReloadError = null;
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
             {
                 if (_lastReloadError != e.Message)
-                    ApiLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
+                    ApiLog.CertificatesKept(_logger, _tlsFiles.CertificateFile, e.Message);
                 _lastReloadError = e.Message;
             }
             return _currentCertificates;
         }
     }
 
-    private string FingerprintFiles() => CertificateUtilities.HashFiles(_files.CertificateFile, _files.KeyFile, _files.TrustedRootsFile);
+    private string FingerprintFiles() => CertificateUtilities.HashFiles(_tlsFiles.CertificateFile, _tlsFiles.KeyFile, _tlsFiles.TrustedRootsFile);
 
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) ReadCertificates()
     {
-        (X509Certificate2 serverCertificate, X509Certificate2Collection intermediates) = CertificateUtilities.ReadWithKey(
-            _files.CertificateFile, _files.KeyFile);
+        (X509Certificate2 serverCertificate, X509Certificate2Collection intermediates) = CertificateUtilities.ReadCertificateWithKey(
+            _tlsFiles.CertificateFile, _tlsFiles.KeyFile);
         if (serverCertificate.NotAfter < _time.GetUtcNow())
-            ApiLog.CertificateExpired(_logger, _files.CertificateFile, serverCertificate.NotAfter.ToUniversalTime());
+            ApiLog.CertificateExpired(_logger, _tlsFiles.CertificateFile, serverCertificate.NotAfter.ToUniversalTime());
         return (SslStreamCertificateContext.Create(serverCertificate, intermediates, offline: true),
-            _files.TrustedRootsFile is { } trustedRootsFile
+            _tlsFiles.TrustedRootsFile is { } trustedRootsFile
                 ? CertificateUtilities.CreateTrustPolicy(CertificateUtilities.ReadRoots(trustedRootsFile))
                 : null);
     }

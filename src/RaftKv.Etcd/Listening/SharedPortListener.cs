@@ -15,27 +15,27 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
     // Kestrel's default keep-alive timeout.
     private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromSeconds(130);
 
-    private readonly Dictionary<PortProtocol, ProtocolListener> _listenersByProtocol = [];
+    private readonly Dictionary<ConnectionProtocol, PerProtocolConnectionListener> _listenersByProtocol = [];
     private IConnectionListener? _listener;
     private Task _acceptLoop = Task.CompletedTask;
 
     public EndPoint Address => _listener?.EndPoint ?? address;
 
-    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0"u8;
+    private static ReadOnlySpan<byte> Http2Preface => "PRI * HTTP/2.0"u8;
 
-    public bool Serves(PortProtocol protocol) => _listenersByProtocol.ContainsKey(protocol);
+    public bool Serves(ConnectionProtocol protocol) => _listenersByProtocol.ContainsKey(protocol);
 
     /// <summary>Adds a protocol. Call it before the port is bound.</summary>
-    public void Add(PortProtocol protocol) => _listenersByProtocol.Add(protocol, new ProtocolListener(this));
+    public void Add(ConnectionProtocol protocol) => _listenersByProtocol.Add(protocol, new PerProtocolConnectionListener(this));
 
     /// <summary>Binds the port, unless that was done for another of its protocols.</summary>
     public async ValueTask<IConnectionListener> BindAsync(
-        IConnectionListenerFactory sockets, PortProtocol protocol, CancellationToken cancellationToken)
+        IConnectionListenerFactory sockets, ConnectionProtocol protocol, CancellationToken cancellationToken)
     {
         if (_listener is null)
         {
             _listener = await sockets.BindAsync(address, cancellationToken).ConfigureAwait(false);
-            _acceptLoop = AcceptAsync(_listener);
+            _acceptLoop = AcceptLoopAsync(_listener);
         }
         return _listenersByProtocol[protocol];
     }
@@ -48,30 +48,30 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
 
     public ValueTask DisposeAsync() => _listener!.DisposeAsync();
 
-    private async Task AcceptAsync(IConnectionListener listener)
+    private async Task AcceptLoopAsync(IConnectionListener listener)
     {
         while (await listener.AcceptAsync().ConfigureAwait(false) is { } connection)
         {
-            ConnectionContext? evictedConnection = limit.Admit(connection, this);
-            _ = RouteAsync(connection);
-            // This closes the socket immediately. The connection's RouteAsync then disposes of it.
+            ConnectionContext? evictedConnection = limit.AddAndPickConnectionToClose(connection, this);
+            _ = RouteByProtocolAsync(connection);
+            // This closes the socket immediately. The connection's RouteByProtocolAsync then disposes of it.
             evictedConnection?.Abort();
         }
-        foreach (ProtocolListener protocolListener in _listenersByProtocol.Values)
-            protocolListener.Complete();
+        foreach (PerProtocolConnectionListener protocolListener in _listenersByProtocol.Values)
+            protocolListener.CompleteAcceptQueue();
     }
 
     // Runs concurrently with the accept loop, so a client that sends nothing blocks no other client.
-    private async Task RouteAsync(ConnectionContext connection)
+    private async Task RouteByProtocolAsync(ConnectionContext connection)
     {
         try
         {
             using CancellationTokenSource timeout = new(FirstBytesTimeout, TimeProvider.System);
-            PortProtocol protocol = await ReadProtocolAsync(connection.Transport.Input, timeout.Token).ConfigureAwait(false);
-            limit.MarkActive(connection);
+            ConnectionProtocol protocol = await DetectProtocolAsync(connection.Transport.Input, timeout.Token).ConfigureAwait(false);
+            limit.MarkFirstBytesReceived(connection);
             // If the port does not serve the client's protocol, another protocol's handler rejects the client.
-            ProtocolListener listener = _listenersByProtocol.GetValueOrDefault(protocol)
-                ?? _listenersByProtocol[protocol == PortProtocol.Tls ? PortProtocol.Http1 : PortProtocol.Tls];
+            PerProtocolConnectionListener listener = _listenersByProtocol.GetValueOrDefault(protocol)
+                ?? _listenersByProtocol[protocol == ConnectionProtocol.Tls ? ConnectionProtocol.Http1 : ConnectionProtocol.Tls];
             await listener.EnqueueAsync(connection, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or ChannelClosedException)
@@ -82,19 +82,19 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
     }
 
     // Peeks at the first bytes without consuming them.
-    private static async ValueTask<PortProtocol> ReadProtocolAsync(PipeReader input, CancellationToken cancellationToken)
+    private static async ValueTask<ConnectionProtocol> DetectProtocolAsync(PipeReader input, CancellationToken cancellationToken)
     {
         while (true)
         {
             ReadResult readResult = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> buffer = readResult.Buffer;
-            byte[] firstBytes = buffer.Slice(0, Math.Min(buffer.Length, Preface.Length)).ToArray();
-            bool isProtocolKnown = !Preface.StartsWith(firstBytes) || firstBytes.Length == Preface.Length || readResult.IsCompleted;
+            byte[] firstBytes = buffer.Slice(0, Math.Min(buffer.Length, Http2Preface.Length)).ToArray();
+            bool isProtocolKnown = !Http2Preface.StartsWith(firstBytes) || firstBytes.Length == Http2Preface.Length || readResult.IsCompleted;
             input.AdvanceTo(buffer.Start, isProtocolKnown ? buffer.Start : buffer.End);
             if (isProtocolKnown)
                 return firstBytes is [TlsHandshakeByte, ..]
-                    ? PortProtocol.Tls
-                    : Preface.SequenceEqual(firstBytes) ? PortProtocol.Http2 : PortProtocol.Http1;
+                    ? ConnectionProtocol.Tls
+                    : Http2Preface.SequenceEqual(firstBytes) ? ConnectionProtocol.Http2 : ConnectionProtocol.Http1;
         }
     }
 }

@@ -16,11 +16,11 @@ internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions>
     /// <summary>
     /// Returns the endpoint on which Kestrel listens for a protocol. Adding a protocol twice at one address makes binding fail with "address in use".
     /// </summary>
-    public SharedPortEndPoint Add(EndPoint address, PortProtocol protocol)
+    public SharedPortEndPoint Add(EndPoint address, ConnectionProtocol protocol)
     {
         bool isAnyPort = address is IPEndPoint { Port: 0 };
         SharedPortListener? listener = _listeners.FindLast(listener => listener.Address.Equals(address) && !listener.Serves(protocol));
-        if (listener is null || (isAnyPort && protocol != PortProtocol.Http2))
+        if (listener is null || (isAnyPort && protocol != ConnectionProtocol.Http2))
             _listeners.Add(listener = new SharedPortListener(address, limit));
         listener.Add(protocol);
         return new SharedPortEndPoint(listener, protocol);

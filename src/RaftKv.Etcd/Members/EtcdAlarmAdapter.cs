@@ -4,14 +4,14 @@ using RaftKv.Housekeeping;
 namespace RaftKv.Etcd.Members;
 
 /// <summary>Presents the store's alarms in etcd's form, where each alarm has an etcd member ID.</summary>
-internal sealed class EtcdAlarmAdapter(KeyValueStore store, MemberRegistry members)
+internal sealed class EtcdAlarmAdapter(KeyValueStore store, EtcdMemberRegistry members)
 {
     /// <summary>The active alarms, from local state.</summary>
-    public IEnumerable<AlarmMember> ActiveAlarms => store.Alarms.Current.Select(Describe);
+    public IEnumerable<AlarmMember> ActiveAlarms => store.Alarms.Current.Select(ToEtcdAlarm);
 
     /// <summary>Lists the active alarms with a linearizable read.</summary>
     public async Task<IEnumerable<AlarmMember>> ListAsync(CancellationToken cancellationToken) =>
-        (await store.Alarms.ListAsync(cancellationToken).ConfigureAwait(false)).Select(Describe);
+        (await store.Alarms.ListAsync(cancellationToken).ConfigureAwait(false)).Select(ToEtcdAlarm);
 
     /// <summary>Raises an alarm.</summary>
     /// <returns>The alarm.</returns>
@@ -47,5 +47,5 @@ internal sealed class EtcdAlarmAdapter(KeyValueStore store, MemberRegistry membe
         }
     }
 
-    private AlarmMember Describe(StoreAlarm alarm) => new() { MemberID = members.IdOf(alarm.Member), Alarm = (AlarmType)alarm.Kind };
+    private AlarmMember ToEtcdAlarm(StoreAlarm alarm) => new() { MemberID = members.EtcdIdOf(alarm.Member), Alarm = (AlarmType)alarm.Kind };
 }

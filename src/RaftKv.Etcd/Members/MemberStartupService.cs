@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Members;
 
 /// <summary>Publishes this member's name and client URLs to the cluster at startup. Serving waits up to 2 s for the publication.</summary>
 internal sealed class MemberStartupService(
-    KeyValueStore store, MemberRegistry members, AuthStore authStore, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
+    KeyValueStore store, EtcdMemberRegistry members, AuthStore authStore, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan PublishWaitMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan RetryDelayMin = TimeSpan.FromMilliseconds(5);
@@ -23,7 +23,7 @@ internal sealed class MemberStartupService(
     /// Whether calls must wait for <see cref="ServingStarted"/>. Without <c>WaitsForCluster</c> calls never wait, because the ports open only after
     /// startup.
     /// </summary>
-    public bool BlocksCalls => options.Value.WaitsForCluster && !ServingStarted.IsCompletedSuccessfully;
+    public bool MustCallsWaitForStartup => options.Value.WaitsForCluster && !ServingStarted.IsCompletedSuccessfully;
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -33,7 +33,7 @@ internal sealed class MemberStartupService(
     }
 
     /// <summary>Cancels <see cref="ServingStarted"/> when the server stops, which releases the waiting calls.</summary>
-    public void CancelServing() => _servingStarted.TrySetCanceled();
+    public void CancelCallsAwaitingStartup() => _servingStarted.TrySetCanceled();
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -43,7 +43,7 @@ internal sealed class MemberStartupService(
             // Until it has caught up, a new member does not know whether authentication is enabled.
             if (options.Value.WaitsForCluster && !await RetryAsync(CatchUpAsync, stoppingToken).ConfigureAwait(false))
                 return;
-            Task publishTask = RetryAsync(PublishAsync, stoppingToken);
+            Task publishTask = RetryAsync(PublishNameAndUrlsAsync, stoppingToken);
             // After the timeout, publishing continues in the background. It may need members that have not started yet.
             await publishTask.WaitAsync(PublishWaitMax, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _servingStarted.TrySetResult();
@@ -51,7 +51,7 @@ internal sealed class MemberStartupService(
         }
         finally
         {
-            CancelServing();
+            CancelCallsAwaitingStartup();
         }
     }
 
@@ -61,10 +61,10 @@ internal sealed class MemberStartupService(
         await store.ReadBarrierAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task PublishAsync(CancellationToken cancellationToken)
+    private async Task PublishNameAndUrlsAsync(CancellationToken cancellationToken)
     {
         await members.PublishLocalMemberAsync(cancellationToken).ConfigureAwait(false);
-        await authStore.EnsureSecretAsync(cancellationToken).ConfigureAwait(false);
+        await authStore.EnsureTokenSigningSecretAsync(cancellationToken).ConfigureAwait(false);
     }
 
     // Retries a step, because a new cluster accepts records only shortly after its first election. Returns false if the member has stopped.

@@ -3,7 +3,7 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Members;
 
 /// <summary>Creates response headers.</summary>
-internal sealed class ResponseHeaderFactory(KeyValueStore store, MemberRegistry members)
+internal sealed class ResponseHeaderFactory(KeyValueStore store, EtcdMemberRegistry members)
 {
     /// <summary>Creates a header with the given revision. Pass 0 to omit the revision, as etcd's cluster service does.</summary>
     public ResponseHeader ForRevision(long revision) => new()

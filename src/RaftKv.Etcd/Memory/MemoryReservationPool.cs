@@ -20,7 +20,7 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
 
     private readonly Lock _lock = new();
     private readonly HashSet<MemoryReservation> _reservations = [];
-    private readonly LinkedList<Waiter> _waiters = new();
+    private readonly LinkedList<PendingReservation> _waiters = new();
     private long _usedBytes;
 
     public long BytesMax => bytesMax;
@@ -49,14 +49,14 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
     /// <summary>Waits for memory and reserves it. Returns null if too many calls are waiting, or if the wait times out.</summary>
     public async ValueTask<MemoryReservation?> TryReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        LinkedListNode<Waiter> waiter;
+        LinkedListNode<PendingReservation> waiter;
         lock (_lock)
         {
             if (TryReserve(bytes) is { } immediateReservation)
                 return immediateReservation;
             if (_waiters.Count >= waitersMax)
                 return null;
-            waiter = _waiters.AddLast(new Waiter(bytes));
+            waiter = _waiters.AddLast(new PendingReservation(bytes));
         }
         Task<MemoryReservation> grantTask = waiter.Value.Task;
         for (long startedAt = time.GetTimestamp(); ;)
@@ -72,7 +72,7 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
                 if (!cancellationToken.IsCancellationRequested && time.GetElapsedTime(startedAt) < timeout)
                     continue;
                 _waiters.Remove(waiter);
-                GrantWaiters();
+                GrantMemoryToWaiters();
             }
             cancellationToken.ThrowIfCancellationRequested();
             return null;
@@ -83,7 +83,7 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
     public void SetStallHandler(MemoryReservation reservation, Action? abort)
     {
         lock (_lock)
-            reservation.ClientWait = abort is null ? null : (time.GetTimestamp(), abort);
+            reservation.WaitingForClientState = abort is null ? null : (time.GetTimestamp(), abort);
     }
 
     public void Resize(MemoryReservation reservation, long bytes)
@@ -91,7 +91,7 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
         lock (_lock)
         {
             (_usedBytes, reservation.Bytes) = (_usedBytes + bytes - reservation.Bytes, bytes);
-            GrantWaiters();
+            GrantMemoryToWaiters();
         }
     }
 
@@ -114,7 +114,7 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
         return reservation;
     }
 
-    private void GrantWaiters()
+    private void GrantMemoryToWaiters()
     {
         while (_waiters.First?.Value is { } firstWaiter && Fits(firstWaiter.Bytes))
         {
@@ -126,19 +126,19 @@ internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeP
     // Must run under the lock. After a call ends, Kestrel reuses its context, so a late abort could hit another call.
     private void AbortStalledCalls()
     {
-        foreach (MemoryReservation reservation in _reservations.Where(HasStalled).ToArray())
+        foreach (MemoryReservation reservation in _reservations.Where(HasClientStalled).ToArray())
         {
-            Action? abort = _reservations.Contains(reservation) ? reservation.ClientWait?.Abort : null;
-            reservation.ClientWait = null;
+            Action? abort = _reservations.Contains(reservation) ? reservation.WaitingForClientState?.Abort : null;
+            reservation.WaitingForClientState = null;
             abort?.Invoke();
         }
     }
 
-    private bool HasStalled(MemoryReservation reservation) =>
-        reservation.ClientWait is { } clientWait
+    private bool HasClientStalled(MemoryReservation reservation) =>
+        reservation.WaitingForClientState is { } clientWait
             && time.GetElapsedTime(clientWait.Since) > StallTimeoutMin + TimeSpan.FromSeconds((double)reservation.Bytes / ClientBytesPerSecondMin);
 
-    private sealed class Waiter(long bytes) : TaskCompletionSource<MemoryReservation>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class PendingReservation(long bytes) : TaskCompletionSource<MemoryReservation>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public long Bytes => bytes;
     }

@@ -27,8 +27,8 @@ internal sealed class RequestMemoryLimiter
 
     // A request takes four times its size in memory: in the connection's buffers, as a message, as a command, and as garbage. JSON adds several
     // UTF-16 copies.
-    private const int GrpcMemoryFactor = 4;
-    private const int JsonMemoryFactor = 12;
+    private const int MemoryPerGrpcByte = 4;
+    private const int MemoryPerJsonByte = 12;
 
     // The fixed overhead of a call in Kestrel, gRPC and the store.
     private const int CallOverheadBytes = 8 * 1024;
@@ -38,10 +38,10 @@ internal sealed class RequestMemoryLimiter
     // several large requests can still be in flight.
     private const int LeaderMemoryFactor = 8;
 
-    private const int WindowBytesMin = 64 * 1024;
-    private const int DefaultWindowBytes = 768 * 1024;
+    private const int FlowControlWindowBytesMin = 64 * 1024;
+    private const int DefaultFlowControlWindowBytes = 768 * 1024;
 
-    private static readonly string RefusalCode = EtcdErrorStatus.NoMemory.StatusCode.ToString("D");
+    private static readonly string NoMemoryGrpcStatusCode = EtcdErrorStatus.NoMemory.StatusCode.ToString("D");
 
     private readonly TimeProvider _time;
     private readonly int _requestBytesMax;
@@ -54,8 +54,8 @@ internal sealed class RequestMemoryLimiter
         long bytes = store.Memory.RequestBytes;
         _time = time;
         _requestBytesMax = options.Value.RequestBytesMax;
-        WindowBytes = (int)Math.Clamp(bytes / 512, WindowBytesMin, DefaultWindowBytes);
-        _waitersMax = (int)Math.Min(1024, bytes / WindowBytes);
+        FlowControlWindowBytes = (int)Math.Clamp(bytes / 512, FlowControlWindowBytesMin, DefaultFlowControlWindowBytes);
+        _waitersMax = (int)Math.Min(1024, bytes / FlowControlWindowBytes);
         Pool = new MemoryReservationPool(bytes, _waitersMax, time);
         (_smallReadBudget, _smallWriteBudget) = (new NonBlockingMemoryBudget(bytes / 2), new NonBlockingMemoryBudget(bytes / 2));
     }
@@ -63,26 +63,26 @@ internal sealed class RequestMemoryLimiter
     public MemoryReservationPool Pool { get; }
 
     /// <summary>The flow control window: how much of a request a client may send before the server reads it.</summary>
-    public int WindowBytes { get; }
+    public int FlowControlWindowBytes { get; }
 
     /// <summary>Records that a call's request has arrived completely, so its client no longer counts as stalled.</summary>
     public static void MarkRequestReceived(ServerCallContext context) =>
-        context.ResolveHttpContext().Features.Get<MemoryReservation>()?.EndClientWait();
+        context.ResolveHttpContext().Features.Get<MemoryReservation>()?.EndWaitingForClient();
 
     /// <summary>Sets the flow control of HTTP/2.</summary>
     public void ApplyLimits(Http2Limits limits)
     {
-        limits.InitialStreamWindowSize = Math.Min(limits.InitialStreamWindowSize, WindowBytes);
+        limits.InitialStreamWindowSize = Math.Min(limits.InitialStreamWindowSize, FlowControlWindowBytes);
         // Waiting streams must not use up the connection's window, or they would block the admitted ones. The factor 2 is needed because Kestrel
         // refills the window only when half of it is used.
-        limits.InitialConnectionWindowSize = Math.Max(limits.InitialConnectionWindowSize, 2 * (_waitersMax + 16) * WindowBytes);
+        limits.InitialConnectionWindowSize = Math.Max(limits.InitialConnectionWindowSize, 2 * (_waitersMax + 16) * FlowControlWindowBytes);
     }
 
     /// <summary>Limits the read-ahead of a connection, which provides the backpressure for HTTP/1.1 clients.</summary>
     public void ApplyLimits(SocketTransportOptions sockets)
     {
-        if (WindowBytes < DefaultWindowBytes && sockets.MaxReadBufferSize > WindowBytes)
-            sockets.MaxReadBufferSize = WindowBytes;
+        if (FlowControlWindowBytes < DefaultFlowControlWindowBytes && sockets.MaxReadBufferSize > FlowControlWindowBytes)
+            sockets.MaxReadBufferSize = FlowControlWindowBytes;
     }
 
     /// <summary>Adds admission control to a gRPC endpoint, if it is a KV method or a session write.</summary>
@@ -91,28 +91,30 @@ internal sealed class RequestMemoryLimiter
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } handler }
             && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
         {
-            NonBlockingMemoryBudget smallBudget = BudgetFor(path);
+            NonBlockingMemoryBudget smallBudget = SmallRequestBudgetFor(path);
             endpoint.RequestDelegate = http => ServeGrpcAsync(http, handler, smallBudget);
         }
     }
 
     /// <summary>Returns the budget for a method's small requests.</summary>
-    public NonBlockingMemoryBudget BudgetFor(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReadBudget : _smallWriteBudget;
+    public NonBlockingMemoryBudget SmallRequestBudgetFor(string path) =>
+        path.Contains("/Range", StringComparison.Ordinal) ? _smallReadBudget : _smallWriteBudget;
 
     /// <summary>Estimates the memory that a gRPC request of the given size needs.</summary>
     public long MemoryCostOf(long bytes) =>
-        CallOverheadBytes + (GrpcMemoryFactor * Math.Min(bytes, _requestBytesMax)) + (LeaderMemoryFactor * Math.Min(bytes, WindowBytesMin));
+        CallOverheadBytes + (MemoryPerGrpcByte * Math.Min(bytes, _requestBytesMax))
+            + (LeaderMemoryFactor * Math.Min(bytes, FlowControlWindowBytesMin));
 
     /// <summary>Waits for the memory to read a JSON request.</summary>
     /// <returns>The reservation, or null for a small request.</returns>
     /// <exception cref="RpcException">No memory became available in time.</exception>
-    public async ValueTask<MemoryReservation?> AdmitJsonAsync(HttpContext http, CancellationToken cancellationToken)
+    public async ValueTask<MemoryReservation?> ReserveForJsonRequestAsync(HttpContext http, CancellationToken cancellationToken)
     {
         long bytes = http.Request.ContentLength ?? await PeekLengthAsync(http, JsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
         if (bytes <= CallMemoryLimits.SmallMessageBytesMax)
             return null;
-        long costBytes = JsonMemoryFactor * Math.Min(bytes, 2L * _requestBytesMax);
-        return await TryReserveAsync(http, costBytes, CallMemoryLimits.WaitTimeout(http), cancellationToken).ConfigureAwait(false)
+        long costBytes = MemoryPerJsonByte * Math.Min(bytes, 2L * _requestBytesMax);
+        return await TryReserveAsync(http, costBytes, CallMemoryLimits.ReservationTimeoutFor(http), cancellationToken).ConfigureAwait(false)
             ?? throw EtcdErrorStatus.NoMemory.ToException();
     }
 
@@ -123,15 +125,16 @@ internal sealed class RequestMemoryLimiter
         using GrpcDeadline deadline = new(http, _time);
         try
         {
-            long bytes = await PeekLengthAsync(http, MessageLength, deadline.ReadToken).ConfigureAwait(false) ?? 0;
+            long bytes = await PeekLengthAsync(http, GrpcMessageLength, deadline.RequestReadToken).ConfigureAwait(false) ?? 0;
             costBytes = MemoryCostOf(bytes);
             if (bytes > CallMemoryLimits.SmallMessageBytesMax || !smallBudget.TryReserve(costBytes))
             {
                 reservation = await TryReserveAsync(
-                    http, costBytes, CallMemoryLimits.WaitTimeout(deadline.RemainingTime), deadline.CallToken).ConfigureAwait(false);
+                    http, costBytes, CallMemoryLimits.ReservationTimeoutFor(deadline.RemainingTime),
+                    deadline.DeadlineOrDisconnectToken).ConfigureAwait(false);
                 if (reservation is null)
                 {
-                    await RefuseAsync(http, bytes, deadline.ReadToken).ConfigureAwait(false);
+                    await RefuseAsync(http, bytes, deadline.RequestReadToken).ConfigureAwait(false);
                     return;
                 }
             }
@@ -143,7 +146,7 @@ internal sealed class RequestMemoryLimiter
         }
         try
         {
-            if (deadline.TryPropagate())
+            if (deadline.TryPassToNextHandler())
                 await handler(http).ConfigureAwait(false);
         }
         finally
@@ -160,21 +163,21 @@ internal sealed class RequestMemoryLimiter
         // Drain a body that fits in the window, since the client is sending it anyway. If the response precedes the end of the request, Kestrel keeps
         // the stream for five seconds, and scans all such streams after each read.
         PipeReader body = http.Request.BodyReader;
-        for (long remainingBytes = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; remainingBytes >= 0;)
+        for (long remainingBytes = bytes <= FlowControlWindowBytes ? GrpcHeaderBytes + bytes : -1; remainingBytes >= 0;)
         {
             ReadResult readResult = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
             remainingBytes = readResult.IsCompleted || readResult.IsCanceled ? -1 : remainingBytes - readResult.Buffer.Length;
             body.AdvanceTo(readResult.Buffer.End);
         }
         http.Response.ContentType = "application/grpc";
-        http.Response.Headers.GrpcStatus = RefusalCode;
+        http.Response.Headers.GrpcStatus = NoMemoryGrpcStatusCode;
         http.Response.Headers.GrpcMessage = EtcdErrorStatus.NoMemory.Detail;
     }
 
     private async ValueTask<MemoryReservation?> TryReserveAsync(HttpContext http, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         MemoryReservation? reservation = await Pool.TryReserveAsync(bytes, timeout, cancellationToken).ConfigureAwait(false);
-        reservation?.BeginClientWait(http.Abort);
+        reservation?.BeginWaitingForClient(http.Abort);
         http.Features.Set(reservation);
         return reservation;
     }
@@ -204,9 +207,11 @@ internal sealed class RequestMemoryLimiter
 
     // Over a WebSocket the body stays open after the request, so the length comes from the first JSON value.
     private static long? JsonLength(ReadOnlySequence<byte> body) =>
-        body.Length > CallMemoryLimits.SmallMessageBytesMax ? long.MaxValue : JsonFraming.FindFirstValue(body, isFinalBlock: false)?.Length;
+        body.Length > CallMemoryLimits.SmallMessageBytesMax
+            ? long.MaxValue
+            : JsonValueBoundaryFinder.FindFirstCompleteValue(body, isFinalBlock: false)?.Length;
 
-    private static long? MessageLength(ReadOnlySequence<byte> body)
+    private static long? GrpcMessageLength(ReadOnlySequence<byte> body)
     {
         if (body.Length < GrpcHeaderBytes)
             return null;

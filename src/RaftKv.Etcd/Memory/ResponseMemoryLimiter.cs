@@ -18,29 +18,29 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     private const int GrpcMemoryFactor = 2;
     private const int JsonMemoryFactor = 10;
 
-    private const int PairOverheadBytes = 64;
-    private const long ConcurrentSortBytesMin = 512L * 1024 * 1024;
+    private const int KeyValueOverheadBytes = 64;
+    private const long BudgetForConcurrentSortsMin = 512L * 1024 * 1024;
 
-    private readonly MemoryReservationPool? _sortPool = store.Memory.AnswerBytes < ConcurrentSortBytesMin
+    private readonly MemoryReservationPool? _sortMemoryPool = store.Memory.AnswerBytes < BudgetForConcurrentSortsMin
         ? new(store.Memory.AnswerBytes, int.MaxValue, time)
         : null;
 
     public MemoryReservationPool Pool { get; } = new(store.Memory.AnswerBytes, waitersMax: int.MaxValue, time);
 
     /// <summary>How much may be read without a reservation.</summary>
-    public int UnreservedBytesMax => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
+    public int BytesWithoutReservationMax => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
 
     /// <summary>Estimates the memory needed to send key-value pairs of the given size.</summary>
     public static long MemoryCostOf(ServerCallContext context, long bytes) =>
-        bytes * (context is GatewayCallContext ? JsonMemoryFactor : GrpcMemoryFactor);
+        bytes * (context is JsonGatewayCallContext ? JsonMemoryFactor : GrpcMemoryFactor);
 
-    public static long EstimateBytes(KeyValue? pair) => pair is null ? 0 : PairOverheadBytes + pair.Key.Length + pair.Value.Length;
+    public static long EstimateBytes(KeyValue? pair) => pair is null ? 0 : KeyValueOverheadBytes + pair.Key.Length + pair.Value.Length;
 
     public static long EstimateBytes(IReadOnlyList<KeyValue> pairs) => pairs.Count == 1 ? EstimateBytes(pairs[0]) : pairs.Sum(EstimateBytes);
 
     public static long EstimateBytes(WatchBatch batch) =>
         batch.Events.Sum(change =>
-            (change.Current is null ? PairOverheadBytes + change.Key.Length : EstimateBytes(change.Current)) + EstimateBytes(change.Previous));
+            (change.Current is null ? KeyValueOverheadBytes + change.Key.Length : EstimateBytes(change.Current)) + EstimateBytes(change.Previous));
 
     /// <summary>Reserves memory for a response until its call ends, without waiting.</summary>
     /// <returns>False if the pool has no room.</returns>
@@ -66,28 +66,30 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     /// <summary>Waits for the memory to send key-value pairs of the given size.</summary>
     /// <exception cref="RpcException">The wait timed out.</exception>
     public ValueTask<MemoryReservation> ReserveAsync(ServerCallContext context, long bytes) =>
-        Pool.ReserveAsync(MemoryCostOf(context, bytes), CallMemoryLimits.WaitTimeout(context.ResolveHttpContext()), context.CancellationToken);
+        Pool.ReserveAsync(
+            MemoryCostOf(context, bytes), CallMemoryLimits.ReservationTimeoutFor(context.ResolveHttpContext()), context.CancellationToken);
 
     /// <summary>
     /// If memory is limited, makes snapshots and hashes run one at a time, by reserving all of a second pool that has the size of the response pool.
     /// Otherwise returns null immediately.
     /// </summary>
     /// <exception cref="RpcException">The wait timed out.</exception>
-    public async ValueTask<MemoryReservation?> ReserveSortMemoryAsync(ServerCallContext context) => _sortPool is null
+    public async ValueTask<MemoryReservation?> ReserveSortMemoryAsync(ServerCallContext context) => _sortMemoryPool is null
         ? null
-        : await _sortPool.ReserveAsync(
-            _sortPool.BytesMax, CallMemoryLimits.WaitTimeout(context.ResolveHttpContext()), context.CancellationToken).ConfigureAwait(false);
+        : await _sortMemoryPool.ReserveAsync(
+            _sortMemoryPool.BytesMax, CallMemoryLimits.ReservationTimeoutFor(context.ResolveHttpContext()),
+            context.CancellationToken).ConfigureAwait(false);
 
     /// <summary>Runs a read-only transaction, whose whole response is built in memory.</summary>
     /// <exception cref="RpcException">No memory became available in time, or the response is larger than the pool.</exception>
     public async ValueTask<TransactionResult> RunReadTransactionAsync(ServerCallContext context, Transaction transaction, bool serializable)
     {
         CancellationToken token = context.CancellationToken;
-        TransactionResult? result = await store.TryReadAsync(transaction, serializable, UnreservedBytesMax, token).ConfigureAwait(false);
+        TransactionResult? result = await store.TryReadAsync(transaction, serializable, BytesWithoutReservationMax, token).ConfigureAwait(false);
         if (result is not null && TryReserve(context, EstimateBytes(result)))
             return result;
         long responseBytesMax = Pool.BytesMax / MemoryCostOf(context, 1);
-        long bytes = result is null ? 4L * UnreservedBytesMax : EstimateBytes(result);
+        long bytes = result is null ? 4L * BytesWithoutReservationMax : EstimateBytes(result);
         for (result = null; ; bytes *= 4)
         {
             MemoryReservation reservation = await ReserveAsync(context, Math.Min(bytes, responseBytesMax)).ConfigureAwait(false);
@@ -97,7 +99,7 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
             reservation.Resize(result is null ? 0 : MemoryCostOf(context, EstimateBytes(result)));
             if (result is not null)
             {
-                reservation.BeginClientWait(context.ResolveHttpContext().Abort);
+                reservation.BeginWaitingForClient(context.ResolveHttpContext().Abort);
                 return result;
             }
             if (bytes >= responseBytesMax)
@@ -109,7 +111,7 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     {
         HttpContext http = context.ResolveHttpContext();
         http.Response.RegisterForDispose(reservation);
-        reservation.BeginClientWait(http.Abort);
+        reservation.BeginWaitingForClient(http.Abort);
     }
 
     private static long EstimateBytes(OperationResult result) => result switch

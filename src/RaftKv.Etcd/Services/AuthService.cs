@@ -16,13 +16,13 @@ internal sealed class AuthService(
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
-        await auth.ChangeAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
+        await auth.UpdateAtomicallyAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
         return new AuthEnableResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context)
     {
-        await auth.ChangeAsync(AuthDataEditor.DisableAuth, context.CancellationToken).ConfigureAwait(false);
+        await auth.UpdateAtomicallyAsync(AuthDataEditor.DisableAuth, context.CancellationToken).ConfigureAwait(false);
         return new AuthDisableResponse { Header = headers.ForCurrentRevision() };
     }
 
@@ -43,7 +43,7 @@ internal sealed class AuthService(
     public override async Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context)
     {
         if (request.Name.Length == 0)
-            throw EtcdErrorStatus.UserEmpty.ToException();
+            throw EtcdErrorStatus.UserNameEmpty.ToException();
         bool hasPassword = request.Options?.NoPassword != true;
         ByteString? password = hasPassword ? await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false) : null;
         await ChangeAuthDataAsync(data => AuthDataEditor.AddUser(data, request.Name, password), context).ConfigureAwait(false);
@@ -93,7 +93,7 @@ internal sealed class AuthService(
     public override async Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context)
     {
         if (request.Name.Length == 0)
-            throw EtcdErrorStatus.RoleEmpty.ToException();
+            throw EtcdErrorStatus.RoleNameEmpty.ToException();
         await ChangeAuthDataAsync(data => AuthDataEditor.AddRole(data, request.Name), context).ConfigureAwait(false);
         return new AuthRoleAddResponse { Header = headers.ForCurrentRevision() };
     }
@@ -121,7 +121,7 @@ internal sealed class AuthService(
     public override async Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(
         AuthRoleGrantPermissionRequest request, ServerCallContext context)
     {
-        Permission permission = request.Perm ?? throw EtcdErrorStatus.PermissionMissing.ToException();
+        Permission permission = request.Perm ?? throw EtcdErrorStatus.PermissionNotProvided.ToException();
         if (!KeyPermissionChecker.IsValidRange(permission.Key, permission.RangeEnd))
             throw EtcdErrorStatus.InvalidAuthManagement.ToException();
         await ChangeAuthDataAsync(data => AuthDataEditor.GrantPermission(data, request.Name, permission), context).ConfigureAwait(false);
@@ -137,7 +137,7 @@ internal sealed class AuthService(
     }
 
     private Task ChangeAuthDataAsync(Action<AuthData> change, ServerCallContext context) =>
-        auth.ChangeAsync(data => AuthDataEditor.ApplyAndBumpRevision(data, change), context.CancellationToken);
+        auth.UpdateAtomicallyAsync(data => AuthDataEditor.ApplyAndBumpRevision(data, change), context.CancellationToken);
 
     private async Task<ByteString> HashPasswordAsync(string password, string hashedPassword)
     {

@@ -12,10 +12,10 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Cluster service, which lists and changes the members.</summary>
 internal sealed class ClusterService(
-    KeyValueStore store, MemberRegistry members, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options, TimeProvider time)
+    KeyValueStore store, EtcdMemberRegistry members, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options, TimeProvider time)
         : Cluster.ClusterBase
 {
-    private const int PollsMax = 50;
+    private const int ChangeAppliedPollsMax = 50;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
@@ -64,9 +64,9 @@ internal sealed class ClusterService(
 
     public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
-        ClusterMember removedMember = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
+        ClusterMember removedMember = members.FindByEtcdId(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
         if (options.Value.ChecksReconfiguration && removedMember.Kind == MemberKind.Voter)
-            RequireQuorumWithout(request.ID);
+            RequireQuorumAfterRemoving(request.ID);
         await ChangeMembershipAsync(
             options.Value.ChecksReconfiguration
                 ? MembershipChange.Remove(removedMember.NodeId)
@@ -80,7 +80,7 @@ internal sealed class ClusterService(
 
     public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
     {
-        ClusterMember updatedMember = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
+        ClusterMember updatedMember = members.FindByEtcdId(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
         EndPoint address = ParsePeerAddress(request.PeerURLs);
         RequireUnusedPeerUrls(request.PeerURLs, members.List().Where(member => member.ID != request.ID));
         await ChangeMembershipAsync(
@@ -91,7 +91,7 @@ internal sealed class ClusterService(
 
     public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
     {
-        ClusterMember learner = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
+        ClusterMember learner = members.FindByEtcdId(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
         if (learner.Kind != MemberKind.Learner)
             throw EtcdErrorStatus.NotLearner.ToException();
         await ChangeMembershipAsync(
@@ -108,7 +108,7 @@ internal sealed class ClusterService(
         try
         {
             await store.Members.ChangeAsync(change, cancellationToken).ConfigureAwait(false);
-            for (int polls = 0; polls < PollsMax && !isApplied(store.Members.List()); polls++)
+            for (int polls = 0; polls < ChangeAppliedPollsMax && !isApplied(store.Members.List()); polls++)
                 await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
         }
         catch (RaftKvException e) when (e.Error is RaftKvError.MembershipRefused)
@@ -126,7 +126,7 @@ internal sealed class ClusterService(
     }
 
     // Checks that the started voters still form a quorum after the given member is removed.
-    private void RequireQuorumWithout(ulong id)
+    private void RequireQuorumAfterRemoving(ulong id)
     {
         Member[] remainingVoters = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];
         if (remainingVoters.Count(member => member.Name.Length > 0) < (remainingVoters.Length / 2) + 1)

@@ -22,7 +22,7 @@ internal sealed class ElectionService(
         LeaderKey key = new()
         {
             Name = request.Name,
-            Key = WireConverter.ToByteString(contender.Key),
+            Key = EtcdMessageConverter.ToByteString(contender.Key),
             Rev = contender.CreateRevision,
             Lease = contender.LeaseId,
         };
@@ -54,7 +54,7 @@ internal sealed class ElectionService(
         (KeyValue? leader, long revision) = await contenders.FindHolderAsync(request.Name.Memory, context.CancellationToken).ConfigureAwait(false);
         return leader is null
             ? throw EtcdErrorStatus.ElectionNoLeader.ToException()
-            : new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.ToWireKeyValue(leader) };
+            : new LeaderResponse { Header = headers.ForRevision(revision), Kv = EtcdMessageConverter.ToWireKeyValue(leader) };
     });
 
     public override Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context) =>
@@ -68,7 +68,7 @@ internal sealed class ElectionService(
                 {
                     sentRevision = leader.ModRevision;
                     await responseStream.WriteAsync(
-                        new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.ToWireKeyValue(leader) },
+                        new LeaderResponse { Header = headers.ForRevision(revision), Kv = EtcdMessageConverter.ToWireKeyValue(leader) },
                         token).ConfigureAwait(false);
                 }
                 // Watch the leader's key. While there is no leader, watch the keys of all candidates.

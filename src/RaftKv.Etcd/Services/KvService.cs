@@ -18,25 +18,26 @@ internal sealed class KvService(
         : KV.KVBase
 {
     // The largest range that is sent in one piece. A larger range is read again and streamed, so this bounds the wasted read.
-    private const int BufferedBytesMax = 128 * 1024;
+    private const int BufferedRangeBytesMax = 128 * 1024;
 
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         if (request.Key.IsEmpty)
             throw EtcdErrorStatus.KeyNotProvided.ToException();
-        KeyRange range = WireConverter.Range(request.Key, request.RangeEnd);
+        KeyRange range = EtcdMessageConverter.Range(request.Key, request.RangeEnd);
         RangeOptions options = TxnRequestConverter.ToOptions(request);
         if (options is not { SortBy: SortBy.Key, Descending: false })
         {
             TransactionResult sortedResult = await memoryLimiter.RunReadTransactionAsync(
                 context, Transaction.Always(Operation.Range(range, options)), options.Serializable)
                 .ConfigureAwait(false);
-            return WireConverter.Range((RangeResult)sortedResult.Results[0], headers.ForRevision(sortedResult.Revision), HidesLeases(request));
+            return EtcdMessageConverter.Range(
+                (RangeResult)sortedResult.Results[0], headers.ForRevision(sortedResult.Revision), ShouldOmitLeaseIds(request));
         }
         using RangeReader reader = await store.OpenRangeAsync(range, options, context.CancellationToken).ConfigureAwait(false);
-        if (TryReadBuffered(reader, context) is { } bufferedResult)
-            return WireConverter.Range(bufferedResult, headers.ForRevision(bufferedResult.Revision), HidesLeases(request));
-        LargeRangeWriter largeWriter = new(reader, headers.ForRevision(reader.Revision), HidesLeases(request), context);
+        if (TryReadSmallRange(reader, context) is { } bufferedResult)
+            return EtcdMessageConverter.Range(bufferedResult, headers.ForRevision(bufferedResult.Revision), ShouldOmitLeaseIds(request));
+        LargeRangeResponseWriter largeWriter = new(reader, headers.ForRevision(reader.Revision), ShouldOmitLeaseIds(request), context);
         metrics.Calls.SentBytes.Add(await largeWriter.SendAsync(memoryLimiter, time).ConfigureAwait(false));
         return new RangeResponse();
     }
@@ -46,10 +47,11 @@ internal sealed class KvService(
         if (request.Key.IsEmpty)
             throw EtcdErrorStatus.KeyNotProvided.ToException();
         RangeOptions options = TxnRequestConverter.ToOptions(request);
-        RangeChunkSender.RequireSupported(request);
+        RangeChunkSender.RejectSortsAndRevisionFilters(request);
         using MemoryReservation reservation = await memoryLimiter.ReserveAsync(context, RangeChunkSender.ChunkBytes).ConfigureAwait(false);
-        (RangeResponse lastChunk, long revision) = await new RangeChunkSender(store, SendAsync, HidesLeases(request))
-            .SendAsync(WireConverter.Range(request.Key, request.RangeEnd), options, context.CancellationToken).ConfigureAwait(false);
+        (RangeResponse lastChunk, long revision) = await new RangeChunkSender(store, SendAsync, ShouldOmitLeaseIds(request))
+            .SendAllButLastChunkAsync(
+                EtcdMessageConverter.Range(request.Key, request.RangeEnd), options, context.CancellationToken).ConfigureAwait(false);
         lastChunk.Header = headers.ForRevision(revision);
         await SendAsync(lastChunk).ConfigureAwait(false);
 
@@ -59,9 +61,9 @@ internal sealed class KvService(
             reservation.Resize(
                 ResponseMemoryLimiter.MemoryCostOf(
                     context, Math.Max(RangeChunkSender.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
-            reservation.BeginClientWait(context.ResolveHttpContext().Abort);
+            reservation.BeginWaitingForClient(context.ResolveHttpContext().Abort);
             await responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk }, context.CancellationToken).ConfigureAwait(false);
-            reservation.EndClientWait();
+            reservation.EndWaitingForClient();
         }
     }
 
@@ -69,10 +71,10 @@ internal sealed class KvService(
     {
         PutOptions options = TxnRequestConverter.ToOptions(request);
         PutResult result = context is SessionWriteCallContext session
-            ? await WriteOnceAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), session).ConfigureAwait(false)
+            ? await WriteInSessionAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), session).ConfigureAwait(false)
             : await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken).ConfigureAwait(false);
         memoryLimiter.ForceReserve(context, result);
-        return WireConverter.ToPutResponse(result, headers.ForRevision(result.Revision));
+        return EtcdMessageConverter.ToPutResponse(result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
@@ -80,12 +82,12 @@ internal sealed class KvService(
         if (request.Key.IsEmpty)
             throw EtcdErrorStatus.KeyNotProvided.ToException();
         DeleteOptions options = new() { ReturnPrevious = request.PrevKv };
-        KeyRange range = WireConverter.Range(request.Key, request.RangeEnd);
+        KeyRange range = EtcdMessageConverter.Range(request.Key, request.RangeEnd);
         DeleteResult result = context is SessionWriteCallContext session
-            ? await WriteOnceAsync<DeleteResult>(Operation.Delete(range, options), session).ConfigureAwait(false)
+            ? await WriteInSessionAsync<DeleteResult>(Operation.Delete(range, options), session).ConfigureAwait(false)
             : await store.DeleteAsync(range, options, context.CancellationToken).ConfigureAwait(false);
         memoryLimiter.ForceReserve(context, result);
-        return WireConverter.ToDeleteResponse(result, headers.ForRevision(result.Revision));
+        return EtcdMessageConverter.ToDeleteResponse(result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
@@ -95,7 +97,7 @@ internal sealed class KvService(
             ? await memoryLimiter.RunReadTransactionAsync(
                 context, transaction, ReadBarrierPolicy.CanReadLocally(context, request)).ConfigureAwait(false)
             : context is SessionWriteCallContext session
-                ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), session).ConfigureAwait(false)
+                ? await WriteInSessionAsync<TransactionResult>(Operation.Nested(transaction), session).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
             memoryLimiter.ForceReserve(context, result);
@@ -119,18 +121,18 @@ internal sealed class KvService(
         return new CompactionResponse { Header = headers.ForCurrentRevision() };
     }
 
-    private ValueTask<T> WriteOnceAsync<T>(Operation operation, SessionWriteCallContext context)
+    private ValueTask<T> WriteInSessionAsync<T>(Operation operation, SessionWriteCallContext context)
         where T : OperationResult => SessionWriteExecutor.WriteAsync<T>(store, operation, context.Id, context.CancellationToken);
 
     // Returns null, and reserves nothing, if the range is large or the pool has no room.
-    private RangeResult? TryReadBuffered(RangeReader reader, ServerCallContext context)
+    private RangeResult? TryReadSmallRange(RangeReader reader, ServerCallContext context)
     {
-        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memoryLimiter.UnreservedBytesMax, BufferedBytesMax));
+        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memoryLimiter.BytesWithoutReservationMax, BufferedRangeBytesMax));
         return reader.IsDone && memoryLimiter.TryReserve(context, ResponseMemoryLimiter.EstimateBytes(pairs))
             ? new RangeResult { Revision = reader.Revision, Items = pairs, Count = reader.Count(), More = reader.More }
             : null;
     }
 
-    private bool HidesLeases(RangeRequest request) =>
+    private bool ShouldOmitLeaseIds(RangeRequest request) =>
         request is { KeysOnly: true, SortTarget: not RangeRequest.Types.SortTarget.Value } && apiOptions.Value.ReportedVersion.Minor >= 7;
 }

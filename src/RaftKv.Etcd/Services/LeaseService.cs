@@ -15,13 +15,13 @@ internal sealed class LeaseService(
     KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreamRunner streams, RequestAuthorizer rules, IOptions<EtcdApiOptions> options)
     : Wire.Lease.LeaseBase
 {
-    private const long NotFoundTtl = -1;
+    private const long TtlForMissingLease = -1;
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
         if (request.TTL > ILeases.TimeToLiveMax.TotalSeconds)
         {
-            throw (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace) ? EtcdErrorStatus.NoSpace : EtcdErrorStatus.LeaseTooLong)
+            throw (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace) ? EtcdErrorStatus.NoSpace : EtcdErrorStatus.LeaseTtlTooLarge)
                 .ToException();
         }
         // A time to live below the minimum is raised instead of rejected. The response reports the granted value.
@@ -45,7 +45,7 @@ internal sealed class LeaseService(
     {
         Leases.LeaseStatus? leaseStatus = await store.Leases.GetAsync(request.ID, request.Keys, context.CancellationToken).ConfigureAwait(false);
         if (leaseStatus is null)
-            return new LeaseTimeToLiveResponse { Header = headers.ForCurrentRevision(), ID = request.ID, TTL = NotFoundTtl };
+            return new LeaseTimeToLiveResponse { Header = headers.ForCurrentRevision(), ID = request.ID, TTL = TtlForMissingLease };
         LeaseTimeToLiveResponse response = new()
         {
             Header = headers.ForCurrentRevision(),
@@ -53,7 +53,7 @@ internal sealed class LeaseService(
             TTL = (long)leaseStatus.Remaining.TotalSeconds,
             GrantedTTL = CeilingSeconds(leaseStatus.TimeToLive),
         };
-        response.Keys.AddRange(leaseStatus.Keys.Select(WireConverter.ToByteString));
+        response.Keys.AddRange(leaseStatus.Keys.Select(EtcdMessageConverter.ToByteString));
         return response;
     }
 
@@ -65,7 +65,7 @@ internal sealed class LeaseService(
         {
             // The ID of a lease with confidential keys is not itself confidential.
             if (rules.IsAuthEnabled)
-                await rules.CheckLeaseAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
+                await rules.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
             response.Leases.Add(new Wire.LeaseStatus { ID = id });
         }
         return response;
@@ -87,7 +87,7 @@ internal sealed class LeaseService(
         while (await requests.MoveNext(token).ConfigureAwait(false))
         {
             long id = requests.Current.ID;
-            await rules.CheckLeaseAsync(context, id, Permission.Types.Type.Write).ConfigureAwait(false);
+            await rules.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Write).ConfigureAwait(false);
             LeaseKeepAliveResponse response = new() { Header = headers.ForCurrentRevision(), ID = id };
             try
             {

@@ -29,7 +29,7 @@ internal sealed class LockService(KeyValueStore store, LockContenderQueue conten
         RangeResult lockKeyResult = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
         if (lockKeyResult.Items.Count == 0)
             throw EtcdErrorStatus.SessionExpired.ToException();
-        return new LockResponse { Header = headers.ForRevision(lockKeyResult.Revision), Key = WireConverter.ToByteString(contender.Key) };
+        return new LockResponse { Header = headers.ForRevision(lockKeyResult.Revision), Key = EtcdMessageConverter.ToByteString(contender.Key) };
     });
 
     public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>

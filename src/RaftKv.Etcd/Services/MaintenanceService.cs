@@ -15,7 +15,7 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.</summary>
 internal sealed class MaintenanceService(
-    KeyValueStore store, MemberRegistry members, EtcdAlarmAdapter alarms, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options,
+    KeyValueStore store, EtcdMemberRegistry members, EtcdAlarmAdapter alarms, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options,
     ResponseMemoryLimiter memory)
     : Maintenance.MaintenanceBase
 {
@@ -34,11 +34,11 @@ internal sealed class MaintenanceService(
             DowngradeInfo = new DowngradeInfo(),
             DbSize = status.StoreBytes,
             DbSizeInUse = status.StoreBytesUsed,
-            Leader = status.Leader is { } leader ? members.IdOf(leader) : 0,
+            Leader = status.Leader is { } leader ? members.EtcdIdOf(leader) : 0,
             RaftIndex = (ulong)status.Committed.Value,
             RaftAppliedIndex = (ulong)status.Applied.Value,
             RaftTerm = (ulong)status.Term.Value,
-            IsLearner = members.IsLearner,
+            IsLearner = members.IsSelfManuallyPromotedLearner,
         };
         if (status.Leader is null)
             response.Errors.Add(EtcdErrorStatus.NoLeader.Detail);
@@ -72,7 +72,7 @@ internal sealed class MaintenanceService(
         return response;
     }
 
-    public async Task<FactsResponse> CollectFacts(FactsRequest request, ServerCallContext context) =>
+    public async Task<FactsResponse> CollectDiagnosticFacts(FactsRequest request, ServerCallContext context) =>
         new() { Json = await store.Diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false) };
 
     public Task<ErasureResponse> Erase(EraseRequest request, ServerCallContext context) => ToResponseAsync(request.Force
@@ -82,7 +82,7 @@ internal sealed class MaintenanceService(
     public Task<ErasureResponse> GetErasureStatus(ErasureStatusRequest request, ServerCallContext context) =>
         ToResponseAsync(store.GetErasureStatusAsync(context.CancellationToken));
 
-    public Task<ErasureResponse> Dismiss(DismissRequest request, ServerCallContext context) =>
+    public Task<ErasureResponse> DismissFormerMembers(DismissRequest request, ServerCallContext context) =>
         ToResponseAsync(store.DismissFormerMembersAsync(request.Members.Select(static id => new Raft.NodeId(id)), context.CancellationToken));
 
     /// <summary>Does nothing, because the store reclaims space in the background.</summary>
@@ -91,7 +91,9 @@ internal sealed class MaintenanceService(
 
     /// <summary>Always fails, because no etcd member can join this cluster. To move to etcd, use <c>raftkv export</c>.</summary>
     public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
-        throw (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel ? EtcdErrorStatus.NoDowngrade : EtcdErrorStatus.DowngradeTargetInvalid)
+        throw (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel
+            ? EtcdErrorStatus.NoDowngradeInFlight
+            : EtcdErrorStatus.DowngradeTargetInvalid)
             .ToException();
 
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
@@ -121,14 +123,14 @@ internal sealed class MaintenanceService(
         SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
     {
         using MemoryReservation? reservation = await memory.ReserveSortMemoryAsync(context).ConfigureAwait(false);
-        SnapshotStream snapshot =
-            await SnapshotStream.BeginAsync(
+        EtcdSnapshotStreamer snapshot =
+            await EtcdSnapshotStreamer.BeginAsync(
                 store, options.Value.TemporaryFolder, (int?)reservation?.Bytes, context.CancellationToken).ConfigureAwait(false);
         await using ConfiguredAsyncDisposable disposal = snapshot.ConfigureAwait(false);
-        using Stream content = snapshot.Content;
+        using Stream content = snapshot.DatabaseAndDigestStream;
         // A write copies the message into the connection's buffers, so one array can be reused.
         byte[] buffer = new byte[SnapshotChunkBytes];
-        for (long remainingBytes = snapshot.Length; remainingBytes > 0;)
+        for (long remainingBytes = snapshot.DatabaseBytes; remainingBytes > 0;)
         {
             Memory<byte> chunk = buffer.AsMemory(0, (int)Math.Min(SnapshotChunkBytes, remainingBytes));
             await content.ReadExactlyAsync(chunk, context.CancellationToken).ConfigureAwait(false);
@@ -136,16 +138,16 @@ internal sealed class MaintenanceService(
             SnapshotResponse chunkResponse = new()
             {
                 RemainingBytes = (ulong)remainingBytes,
-                Blob = WireConverter.ToByteString(chunk),
+                Blob = EtcdMessageConverter.ToByteString(chunk),
                 Version = options.Value.StorageVersion,
             };
-            reservation?.BeginClientWait(context.ResolveHttpContext().Abort);
+            reservation?.BeginWaitingForClient(context.ResolveHttpContext().Abort);
             await responseStream.WriteAsync(chunkResponse, context.CancellationToken).ConfigureAwait(false);
-            reservation?.EndClientWait();
+            reservation?.EndWaitingForClient();
         }
         byte[] digest = new byte[SHA256.HashSizeInBytes];
         await content.ReadExactlyAsync(digest, context.CancellationToken).ConfigureAwait(false);
-        SnapshotResponse digestResponse = new() { Blob = WireConverter.ToByteString(digest), Version = options.Value.StorageVersion };
+        SnapshotResponse digestResponse = new() { Blob = EtcdMessageConverter.ToByteString(digest), Version = options.Value.StorageVersion };
         await responseStream.WriteAsync(digestResponse, context.CancellationToken).ConfigureAwait(false);
     }
 
@@ -154,7 +156,7 @@ internal sealed class MaintenanceService(
         KeyValueStoreStatus status = store.Status;
         if (status.Role != Raft.Role.Leader)
             throw EtcdErrorStatus.NotLeader.ToException();
-        if (members.Find(request.TargetID) is not { Kind: MemberKind.Voter } target)
+        if (members.FindByEtcdId(request.TargetID) is not { Kind: MemberKind.Voter } target)
             throw EtcdErrorStatus.BadLeaderTransferee.ToException();
         if (target.NodeId == status.NodeId)
             return new MoveLeaderResponse();

@@ -17,13 +17,13 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
     public const int ChunkBytes = 256 * 1024;
 
     // Read only a few pairs at a time, because each pair can be as large as a request.
-    private const int PageSize = 16;
+    private const int KeysPerRead = 16;
 
     private static readonly Status SortUnsupported = new(StatusCode.Unimplemented, "RangeStream does not support custom sort orders");
     private static readonly Status FilterUnsupported = new(StatusCode.Unimplemented, "RangeStream does not support revision filters");
 
     /// <summary>Rejects sort orders and revision filters, which a streamed range does not support.</summary>
-    public static void RequireSupported(RangeRequest request)
+    public static void RejectSortsAndRevisionFilters(RangeRequest request)
     {
         if (request is not ({ SortOrder: RangeRequest.Types.SortOrder.None }
             or { SortOrder: RangeRequest.Types.SortOrder.Ascend, SortTarget: RangeRequest.Types.SortTarget.Key }))
@@ -34,7 +34,8 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
 
     /// <summary>Sends all but the last chunk.</summary>
     /// <returns>The last chunk, with <c>count</c> and <c>more</c>, and the store's revision at the start.</returns>
-    public async Task<(RangeResponse Last, long Revision)> SendAsync(KeyRange range, RangeOptions options, CancellationToken cancellationToken)
+    public async Task<(RangeResponse Last, long Revision)> SendAllButLastChunkAsync(
+        KeyRange range, RangeOptions options, CancellationToken cancellationToken)
     {
         RangeOptions countOptions = new() { Serializable = options.Serializable, Revision = options.Revision, CountOnly = true };
         RangeResult countResult = await store.RangeAsync(range, countOptions, cancellationToken).ConfigureAwait(false);
@@ -47,7 +48,7 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
                 Revision = options.Revision == 0 ? countResult.Revision : options.Revision,
                 Limit = options.Limit,
                 KeysOnly = options.KeysOnly,
-                PageSize = PageSize,
+                PageSize = KeysPerRead,
             };
             int bytes = 0;
             await foreach (KeyValue storedPair in store.EnumerateAsync(range, pageOptions, cancellationToken).ConfigureAwait(false))
@@ -57,7 +58,7 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
                     await send(chunk).ConfigureAwait(false);
                     (chunk, bytes) = (new RangeResponse(), 0);
                 }
-                chunk.Kvs.Add(WireConverter.ToWireKeyValue(storedPair, hidesLeases));
+                chunk.Kvs.Add(EtcdMessageConverter.ToWireKeyValue(storedPair, hidesLeases));
                 bytes += chunk.Kvs[^1].CalculateSize();
             }
             chunk.More = options.Limit > 0 && countResult.Count > options.Limit;

@@ -21,7 +21,7 @@ internal sealed class ServerWriteStream(
     private const int InFlightWritesMax = 4096;
 
     // A pending write uses about this many times its size in memory: as bytes, a message, a command, a proposal and the objects that await it.
-    private const int MemoryCostFactor = 12;
+    private const int MemoryPerRequestByte = 12;
     private const int WriteOverheadBytes = 1024;
 
     private static readonly Status InvalidBatch = new(
@@ -34,7 +34,7 @@ internal sealed class ServerWriteStream(
     private readonly SemaphoreSlim _inFlightPermits = new(InFlightWritesMax);
 
     // The number of batches in flight, plus one while the request stream is being read.
-    private int _runningCount = 1;
+    private int _activeBatchAndReaderCount = 1;
 
     /// <summary>
     /// Serves the stream until the client closes it or the token is canceled. In both cases, the writes in flight still get their results.
@@ -52,7 +52,7 @@ internal sealed class ServerWriteStream(
         }
         finally
         {
-            DecrementRunning();
+            OnBatchOrReaderFinished();
             // Wait for all writes. They read the call's headers, which Kestrel reuses for another call once this one ends.
             await sendTask.ConfigureAwait(false);
         }
@@ -67,20 +67,20 @@ internal sealed class ServerWriteStream(
     {
         int bytes = batch.CalculateSize();
         if (batch.Writes.Count > SessionWriteLimits.BatchWritesMax || bytes > SessionWriteLimits.BatchBytesMax || batch.TimeoutMs < 0
-            || !batch.Writes.All(SessionWriteLimits.HasSmallResponse))
+            || !batch.Writes.All(SessionWriteLimits.ReturnsNoKeyValues))
         {
             throw InvalidBatch.ToException();
         }
         for (int permitCount = 0; permitCount < batch.Writes.Count; permitCount++)
             await _inFlightPermits.WaitAsync(stopping).ConfigureAwait(false);
         TimeSpan? timeout = batch.TimeoutMs == 0 ? null : TimeSpan.FromMilliseconds(batch.TimeoutMs);
-        long costBytes = ((long)MemoryCostFactor * bytes) + (WriteOverheadBytes * batch.Writes.Count);
+        long costBytes = ((long)MemoryPerRequestByte * bytes) + (WriteOverheadBytes * batch.Writes.Count);
         MemoryReservation? reservation = null;
         try
         {
             // A single small batch skips the pool, so that it does not queue behind large requests. Small unary calls skip the pool too.
-            if (costBytes > CallMemoryLimits.SmallMessageBytesMax || Volatile.Read(ref _runningCount) > 1)
-                reservation = await memory.ReserveAsync(costBytes, CallMemoryLimits.WaitTimeout(timeout), stopping).ConfigureAwait(false);
+            if (costBytes > CallMemoryLimits.SmallMessageBytesMax || Volatile.Read(ref _activeBatchAndReaderCount) > 1)
+                reservation = await memory.ReserveAsync(costBytes, CallMemoryLimits.ReservationTimeoutFor(timeout), stopping).ConfigureAwait(false);
         }
         catch (RpcException error)
         {
@@ -88,7 +88,7 @@ internal sealed class ServerWriteStream(
                 _results.Writer.TryWrite(FailureResult(write, error));
             return;
         }
-        Interlocked.Increment(ref _runningCount);
+        Interlocked.Increment(ref _activeBatchAndReaderCount);
         _ = RunBatchAsync(batch, timeout, reservation);
     }
 
@@ -108,7 +108,7 @@ internal sealed class ServerWriteStream(
         finally
         {
             reservation?.Dispose();
-            DecrementRunning();
+            OnBatchOrReaderFinished();
         }
     }
 
@@ -124,9 +124,9 @@ internal sealed class ServerWriteStream(
         }
     }
 
-    private void DecrementRunning()
+    private void OnBatchOrReaderFinished()
     {
-        if (Interlocked.Decrement(ref _runningCount) == 0)
+        if (Interlocked.Decrement(ref _activeBatchAndReaderCount) == 0)
             _results.Writer.Complete();
     }
 
@@ -145,14 +145,14 @@ internal sealed class ServerWriteStream(
                 bytes += result.CalculateSize();
             }
             if (lastSendTask.IsCompletedSuccessfully)
-                await (lastSendTask = WriteAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await (lastSendTask = SendResultBatchAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _inFlightPermits.Release(batch.Results.Count);
             batch.Results.Clear();
         }
         await lastSendTask.ConfigureAwait(false);
     }
 
-    private async Task WriteAsync(ResultBatch batch)
+    private async Task SendResultBatchAsync(ResultBatch batch)
     {
         context.CancellationToken.ThrowIfCancellationRequested();
         await responses.WriteAsync(batch, CancellationToken.None).ConfigureAwait(false);

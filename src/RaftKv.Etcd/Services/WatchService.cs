@@ -33,8 +33,8 @@ internal sealed class WatchService(
         {
             await streams.RunAsync(
                 context, stream.SendLoopAsync, token => ReadRequestsAsync(requestStream, stream, token), token =>
-                    WatchProgressLoopAsync(stream, token),
-                token => StreamProgressLoopAsync(stream, context, token)).ConfigureAwait(false);
+                    PerWatchProgressLoopAsync(stream, token),
+                token => WholeStreamProgressLoopAsync(stream, context, token)).ConfigureAwait(false);
         }
         finally
         {
@@ -53,7 +53,7 @@ internal sealed class WatchService(
 
     // Sends periodic progress to RaftKv's client. That client resumes an idle watch from the last reported revision, which could otherwise be
     // compacted by then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
-    private async Task StreamProgressLoopAsync(ServerWatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
+    private async Task WholeStreamProgressLoopAsync(ServerWatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(
             context.GetHeader("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);
@@ -61,15 +61,15 @@ internal sealed class WatchService(
         {
             long revision = store.Status.Revision;
             if (revision != reportedRevision)
-                await stream.ReportStreamProgressAsync(cancellationToken).ConfigureAwait(false);
+                await stream.ReportWholeStreamProgressAsync(cancellationToken).ConfigureAwait(false);
             reportedRevision = revision;
         }
     }
 
-    private async Task WatchProgressLoopAsync(ServerWatchStream stream, CancellationToken cancellationToken)
+    private async Task PerWatchProgressLoopAsync(ServerWatchStream stream, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(options.Value.WatchProgressInterval, TimeProvider.System);
         while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
-            await stream.ReportWatchProgressAsync(cancellationToken).ConfigureAwait(false);
+            await stream.ReportPerWatchProgressAsync(cancellationToken).ConfigureAwait(false);
     }
 }

@@ -17,12 +17,12 @@ internal static class AuthChangeReplayer
     private const string SaltAlphabet = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 
     /// <summary>Whether a request changes users or roles.</summary>
-    public static bool IsAuthChange(InternalRaftRequest request) => ChangeOf(request, LogPosition.Zero) is not null;
+    public static bool IsAuthChange(InternalRaftRequest request) => ToAuthChangeOrNull(request, LogPosition.Zero) is not null;
 
     /// <summary>Applies a change to users or roles. Returns false for any other request.</summary>
     public static bool TryApply(StoreLoad load, LogPosition position, InternalRaftRequest request)
     {
-        if (ChangeOf(request, position) is not { } change)
+        if (ToAuthChangeOrNull(request, position) is not { } change)
             return false;
         AuthData data = AuthStore.Parse(load.GetRecord(AuthStore.RecordName));
         change(data);
@@ -33,7 +33,7 @@ internal static class AuthChangeReplayer
         return true;
     }
 
-    private static Action<AuthData>? ChangeOf(InternalRaftRequest request, LogPosition position) => request switch
+    private static Action<AuthData>? ToAuthChangeOrNull(InternalRaftRequest request, LogPosition position) => request switch
     {
         { AuthEnable: not null } => AuthDataEditor.EnableAuth,
         { AuthDisable: not null } => AuthDataEditor.DisableAuth,

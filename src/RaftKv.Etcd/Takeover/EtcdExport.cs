@@ -24,7 +24,7 @@ public static class EtcdExport
         ArgumentNullException.ThrowIfNull(store);
         using StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
         long revision = image.Revision;
-        using StoreImageEtcdContent content = new(image, NearestExistingAncestor(folder), cancellationToken);
+        using StoreImageToEtcdAdapter content = new(image, NearestExistingAncestor(folder), cancellationToken);
         if (content.Members.Count == 0)
             throw new EtcdFileException(folder, "cannot be written: the store has no record of its members; start it once with raftkv serve.");
         return (EtcdFolders.Write(folder, content.ClusterId, content.Members, content, progress), revision);
@@ -41,7 +41,7 @@ public static class EtcdExport
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(destination);
         using StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
-        using StoreImageEtcdContent content = new(image, temporaryFolder, cancellationToken);
+        using StoreImageToEtcdAdapter content = new(image, temporaryFolder, cancellationToken);
         byte[] digest = new EtcdSnapshotWriter(content, []).Write(destination);
         await destination.WriteAsync(digest, cancellationToken).ConfigureAwait(false);
     }

@@ -20,7 +20,7 @@ namespace RaftKv.Etcd.Takeover;
 /// </summary>
 internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, TimeSpan leaseTimeMin)
 {
-    private readonly RejectedRequestDetector _rejectionDetector = new(load);
+    private readonly RejectedEtcdRequestDetector _rejectionDetector = new(load);
 
     /// <summary>Applies the next entry.</summary>
     /// <exception cref="EtcdFileException">The entry is unreadable, or it changes the v2 store and is not known to be committed.</exception>
@@ -36,7 +36,7 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
                     + "again, wait until it has applied the entry, and stop it.");
         }
         if (kind == EtcdRequestKind.Membership && entry.Index > source.Known && source.Members.Apply(entry))
-            load.SetRecord(position, MemberRegistry.RecordName, EtcdTakeover.ToMemberList(source).ToByteArray());
+            load.SetRecord(position, EtcdMemberRegistry.RecordName, EtcdTakeover.ToMemberList(source).ToByteArray());
         else if (kind != EtcdRequestKind.Request)
             load.Pass(position);
         else if (!TryApplyRequest(position, Parse(entry)))
@@ -53,9 +53,11 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
             return request switch
             {
                 { Put: { } put } => TreatAsHandled(
-                    load.Run(position, Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(StripReads(put))))),
-                { DeleteRange: { } delete } => TreatAsHandled(load.Run(position, Operation.Delete(WireConverter.Range(delete.Key, delete.RangeEnd)))),
-                { Txn: { } transaction } => TreatAsHandled(load.Run(position, Operation.Nested(TxnRequestConverter.Read(StripReads(transaction))))),
+                    load.Run(position, Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(RemoveResponseOnlyReads(put))))),
+                { DeleteRange: { } delete } => TreatAsHandled(
+                    load.Run(position, Operation.Delete(EtcdMessageConverter.Range(delete.Key, delete.RangeEnd)))),
+                { Txn: { } transaction } => TreatAsHandled(
+                    load.Run(position, Operation.Nested(TxnRequestConverter.Read(RemoveResponseOnlyReads(transaction))))),
                 { Compaction: { } compaction } => TreatAsHandled(load.Compact(position, compaction.Revision)),
                 { LeaseRevoke: { } revoke } => TreatAsHandled(load.EndLease(position, revoke.ID)),
                 { LeaseGrant: { } grant } => TryGrantLease(position, grant),
@@ -117,20 +119,20 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
 
     // No client waits for the responses, so skip the reads that only fill them. A range must still run, because an invalid revision fails its
     // transaction.
-    private static PutRequest StripReads(PutRequest put)
+    private static PutRequest RemoveResponseOnlyReads(PutRequest put)
     {
         put.PrevKv = false;
         return put;
     }
 
-    private static TxnRequest StripReads(TxnRequest transaction)
+    private static TxnRequest RemoveResponseOnlyReads(TxnRequest transaction)
     {
         foreach (RequestOp operation in transaction.Success.Concat(transaction.Failure))
         {
             if (operation.RequestPut is { } put)
-                StripReads(put);
+                RemoveResponseOnlyReads(put);
             else if (operation.RequestTxn is { } nested)
-                StripReads(nested);
+                RemoveResponseOnlyReads(nested);
             else if (operation.RequestDeleteRange is { } delete)
                 delete.PrevKv = false;
             else if (operation.RequestRange is { } range)

@@ -51,11 +51,11 @@ public static class EtcdTakeover
             foreach (EtcdLogEntry entry in source.Entries.TakeWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
             LogPosition committedPosition = ToLogPosition(source.KnownTerm, source.Known);
-            load.SetRecord(committedPosition, MemberRegistry.RecordName, ToMemberList(source).ToByteArray());
+            load.SetRecord(committedPosition, EtcdMemberRegistry.RecordName, ToMemberList(source).ToByteArray());
             load.BeginUndecided(committedPosition);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
-            summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(MemberRegistry.RecordName))
+            summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(EtcdMemberRegistry.RecordName))
             {
                 StoreBytesUsed = load.UsedBytes,
             };

@@ -8,8 +8,8 @@ namespace RaftKv.Etcd.Telemetry;
 /// <summary>The call metrics, under the names that etcd dashboards use.</summary>
 internal sealed class ApiMetrics
 {
-    private const string UnknownVersion = "unknown";
-    private const int ClientVersionsMax = 100;
+    private const string UnknownClientVersionLabel = "unknown";
+    private const int ClientVersionLabelsMax = 100;
 
     // Labels are sorted as in etcd's output, because scripts search for whole lines.
     private static readonly string[] MethodLabels = ["grpc_method", "grpc_service", "grpc_type"];
@@ -63,18 +63,18 @@ internal sealed class ApiMetrics
     {
         GrpcMethodMetrics methodMetrics = _metricsByMethod[context.Method];
         methodMetrics.StartedCalls.Add();
-        RequestCounter(methodMetrics.MethodType, context.GetHeader("client-api-version") ?? UnknownVersion).Add();
+        RequestCounter(methodMetrics.MethodType, context.GetHeader("client-api-version") ?? UnknownClientVersionLabel).Add();
         return new CallMetricsRecorder(
-            methodMetrics, _operationMetrics, context is GatewayCallContext
+            methodMetrics, _operationMetrics, context is JsonGatewayCallContext
                 ? (ReceivedBytes, SentBytes)
                 : default, GrpcCallTracer.StartSpan(context));
     }
 
     /// <summary>Brings the metrics up to date.</summary>
-    public void Publish()
+    public void PublishToPrometheus()
     {
         foreach (StripedCounter counter in _counters)
-            counter.Publish();
+            counter.PublishToPrometheus();
     }
 
     // Clients control this header, so the number of distinct label values is capped.
@@ -82,7 +82,7 @@ internal sealed class ApiMetrics
         _requestsByClientVersion.TryGetValue((type, version), out StripedCounter? existingCounter)
             ? existingCounter
             : _requestsByClientVersion.GetOrAdd(
-            (type, _requestsByClientVersion.Count < ClientVersionsMax ? version : UnknownVersion),
+            (type, _requestsByClientVersion.Count < ClientVersionLabelsMax ? version : UnknownClientVersionLabel),
             key => AddCounter(_clientRequests.WithLabels(key.Version, key.Type == "unary" ? key.Type : "stream")));
 
     private GrpcMethodMetrics CreateMethodMetrics(string path, string type)

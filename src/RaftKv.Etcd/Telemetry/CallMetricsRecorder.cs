@@ -29,7 +29,7 @@ internal sealed class CallMetricsRecorder(
     public void RecordSent(object? message)
     {
         method.SentMessages.Add();
-        operations.RecordResponse(_request, message);
+        operations.CountOperationsInResponse(_request, message);
         byteCounters.Sent?.Add(BytesOf(message));
     }
 

@@ -15,25 +15,26 @@ internal sealed class EtcdMetrics : IDisposable
     private readonly ServerMetrics _serverMetrics;
     private readonly Counter _healthSuccesses;
     private readonly Counter _healthFailures;
-    private readonly Gauge _lastCheckResult;
-    private readonly Counter _checkCounter;
+    private readonly Gauge _lastHealthCheckResult;
+    private readonly Counter _healthCheckCounter;
 
-    public EtcdMetrics(KeyValueStore store, MemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options)
+    public EtcdMetrics(KeyValueStore store, EtcdMemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options)
     {
         MetricFactory factory = Metrics.WithCustomRegistry(_registry);
         factory.ExemplarBehavior = ExemplarBehavior.NoExemplars();
         Calls = new ApiMetrics(factory, options.Value.MeasuresCallDurations);
         (Peers, Watches) = (new PeerMetrics(factory, members), new WatchMetrics(factory));
         _serverMetrics = new ServerMetrics(factory, store, members, users, Peers, options.Value);
-        foreach (Action publish in (Action[])[Calls.Publish, Peers.Publish, Watches.Publish])
+        foreach (Action publish in (Action[])[Calls.PublishToPrometheus, Peers.PublishToPrometheus, Watches.PublishToPrometheus])
             _registry.AddBeforeCollectCallback(publish);
-        _registry.AddBeforeCollectCallback(_serverMetrics.PublishAsync);
+        _registry.AddBeforeCollectCallback(_serverMetrics.PublishToPrometheusAsync);
         ProcessMetrics.Register(factory, _registry);
         _healthSuccesses = factory.CreateCounter("etcd_server_health_success", "Successful /health checks.");
         _healthFailures = factory.CreateCounter("etcd_server_health_failures", "Failed /health checks.");
-        _lastCheckResult = factory.CreateGauge(
+        _lastHealthCheckResult = factory.CreateGauge(
             "etcd_server_healthcheck", "Whether a /livez or /readyz check passed when it last ran.", "name", "type");
-        _checkCounter = factory.CreateCounter("etcd_server_healthchecks_total", "Checks of /livez and /readyz, by result.", "name", "status", "type");
+        _healthCheckCounter = factory.CreateCounter(
+            "etcd_server_healthchecks_total", "Checks of /livez and /readyz, by result.", "name", "status", "type");
     }
 
     public ApiMetrics Calls { get; }
@@ -43,13 +44,13 @@ internal sealed class EtcdMetrics : IDisposable
     public WatchMetrics Watches { get; }
 
     /// <summary>Counts a response of <c>/health</c>.</summary>
-    public void RecordProbe(bool isHealthy) => (isHealthy ? _healthSuccesses : _healthFailures).Inc();
+    public void RecordHealthProbe(bool isHealthy) => (isHealthy ? _healthSuccesses : _healthFailures).Inc();
 
     /// <summary>Counts a check of <c>/livez</c> or <c>/readyz</c>.</summary>
-    public void RecordProbe(string probe, string check, bool hasPassed)
+    public void RecordHealthProbe(string probe, string check, bool hasPassed)
     {
-        _lastCheckResult.WithLabels(check, probe).Set(hasPassed ? 1 : 0);
-        _checkCounter.WithLabels(check, hasPassed ? "success" : "error", probe).Inc();
+        _lastHealthCheckResult.WithLabels(check, probe).Set(hasPassed ? 1 : 0);
+        _healthCheckCounter.WithLabels(check, hasPassed ? "success" : "error", probe).Inc();
     }
 
     public void Map(IEndpointRouteBuilder endpoints) => endpoints.Map("/metrics", async context =>

@@ -53,24 +53,24 @@ internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, Str
     /// <summary>Returns the callback for a method's status code and duration in seconds, or null if no metric needs them.</summary>
     public Action<StatusCode, double>? CompletionCallbackFor(string method) => method switch
     {
-        "Range" => ObserveBySuccess(success => _rangeDurations.WithLabels(success)) + ObserveBySuccess(
+        "Range" => CreateDurationObserver(success => _rangeDurations.WithLabels(success)) + CreateDurationObserver(
             success => _requestDurations.WithLabels(success, method)),
-        "Put" or "DeleteRange" or "Txn" or "Compact" or "LeaseGrant" or "LeaseRevoke" => ObserveBySuccess(
+        "Put" or "DeleteRange" or "Txn" or "Compact" or "LeaseGrant" or "LeaseRevoke" => CreateDurationObserver(
             success => _requestDurations.WithLabels(success, method)),
         "Hash" => (_, seconds) => _hashDurations.Observe(seconds),
         "HashKV" => (_, seconds) => _revisionHashDurations.Observe(seconds),
         "Snapshot" => (_, seconds) => _snapshotDurations.Observe(seconds),
         "Defragment" => (_, seconds) => _defragmentDurations.Observe(seconds),
         "MemberPromote" => (code, _) => (code == StatusCode.OK ? _promotions : (ICounter)_promotionFailures.WithLabels(code.ToString())).Inc(),
-        "Watch" => StreamFailureCounter("watch"),
-        "LeaseKeepAlive" => StreamFailureCounter("lease-keepalive"),
+        "Watch" => CreateStreamFailureObserver("watch"),
+        "LeaseKeepAlive" => CreateStreamFailureObserver("lease-keepalive"),
         _ => null,
     };
 
     /// <summary>Counts the operations in a response.</summary>
     /// <param name="request">The last message of the client.</param>
     /// <param name="response">The response.</param>
-    public void RecordResponse(object? request, object? response)
+    public void CountOperationsInResponse(object? request, object? response)
     {
         switch (response)
         {
@@ -91,7 +91,7 @@ internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, Str
                 {
                     (RequestOp executedRequest, ResponseOp innerResponse) =
                         ((txnResponse.Succeeded ? txnRequest.Success : txnRequest.Failure)[index], txnResponse.Responses[index]);
-                    RecordResponse(
+                    CountOperationsInResponse(
                         (object?)executedRequest.RequestPut ?? executedRequest.RequestTxn,
                         innerResponse.ResponsePut
                             ?? innerResponse.ResponseRange ?? innerResponse.ResponseDeleteRange ?? (object)innerResponse.ResponseTxn);
@@ -106,13 +106,13 @@ internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, Str
         }
     }
 
-    private static Action<StatusCode, double> ObserveBySuccess(Func<string, IHistogram> histogramFor)
+    private static Action<StatusCode, double> CreateDurationObserver(Func<string, IHistogram> histogramFor)
     {
         (IHistogram successHistogram, IHistogram failureHistogram) = (histogramFor("true"), histogramFor("false"));
         return (code, seconds) => (code == StatusCode.OK ? successHistogram : failureHistogram).Observe(seconds);
     }
 
-    private Action<StatusCode, double> StreamFailureCounter(string api)
+    private Action<StatusCode, double> CreateStreamFailureObserver(string api)
     {
         Counter.Child failures = _streamFailures.WithLabels(api, "send");
         return (code, _) => failures.Inc(code is StatusCode.OK or StatusCode.Cancelled or StatusCode.DeadlineExceeded ? 0 : 1);

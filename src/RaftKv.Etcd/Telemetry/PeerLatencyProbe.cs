@@ -7,7 +7,7 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Telemetry;
 
 /// <summary>Periodically measures the round-trip time to each other member, as the time to open a TCP connection to its client URL.</summary>
-internal sealed class PeerLatencyProbe(MemberRegistry members, EtcdMetrics metrics, TimeProvider time) : BackgroundService
+internal sealed class PeerLatencyProbe(EtcdMemberRegistry members, EtcdMetrics metrics, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);

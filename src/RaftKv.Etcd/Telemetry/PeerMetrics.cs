@@ -5,7 +5,7 @@ using RaftKv.Etcd.Members;
 namespace RaftKv.Etcd.Telemetry;
 
 /// <summary>The peer metrics, under the names that etcd dashboards use.</summary>
-internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
+internal sealed class PeerMetrics(MetricFactory factory, EtcdMemberRegistry members)
 {
     private readonly Counter _sentBytes = factory.CreateCounter("etcd_network_peer_sent_bytes_total", "Bytes sent to a member.", "To");
     private readonly Counter _receivedBytes = factory.CreateCounter(
@@ -47,7 +47,7 @@ internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
     }
 
     /// <summary>Updates the metrics. A member's series exist from when it is added until it is removed, so that its counters begin at zero.</summary>
-    public void Publish()
+    public void PublishToPrometheus()
     {
         string localLabel = LabelOf(members.LocalMemberId);
         Dictionary<string, long> nodeIdsByLabel = members.List().ToDictionary(member => LabelOf(member.ID), member => EtcdIds.Node(member.ID).Value);

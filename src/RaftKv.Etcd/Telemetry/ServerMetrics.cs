@@ -9,22 +9,23 @@ namespace RaftKv.Etcd.Telemetry;
 internal sealed class ServerMetrics : IDisposable
 {
     // etcd's threshold for a slow read.
-    private const double SlowReadSeconds = 0.5;
+    private const double SlowReadThresholdSeconds = 0.5;
 
     private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
     private readonly MetricFactory _factory;
     private readonly KeyValueStore _store;
-    private readonly MemberRegistry _members;
+    private readonly EtcdMemberRegistry _members;
     private readonly Gauge _keyCount;
     private readonly Gauge _alarms;
     private readonly MeterListener _listener = new();
 
     // The handlers for the library's instruments, by instrument name. Each receives the value, the outcome tag and the peer tag.
     private readonly Dictionary<string, Action<double, string, long>> _handlersByInstrument = [];
-    private readonly List<Action<KeyValueStoreStatus>> _publishers = [];
+    private readonly List<Action<KeyValueStoreStatus>> _metricUpdaters = [];
 
-    public ServerMetrics(MetricFactory factory, KeyValueStore store, MemberRegistry members, AuthStore users, PeerMetrics peers, EtcdApiOptions api)
+    public ServerMetrics(
+        MetricFactory factory, KeyValueStore store, EtcdMemberRegistry members, AuthStore users, PeerMetrics peers, EtcdApiOptions api)
     {
         (_factory, _store, _members) = (factory, store, members);
         long node = store.Status.NodeId.Value;
@@ -57,16 +58,16 @@ internal sealed class ServerMetrics : IDisposable
     public void Dispose() => _listener.Dispose();
 
     /// <summary>Brings the metrics up to date.</summary>
-    public async Task PublishAsync(CancellationToken cancellationToken)
+    public async Task PublishToPrometheusAsync(CancellationToken cancellationToken)
     {
         KeyValueStoreStatus status = _store.Status;
-        foreach (Action<KeyValueStoreStatus> publish in _publishers)
+        foreach (Action<KeyValueStoreStatus> publish in _metricUpdaters)
             publish(status);
         _listener.RecordObservableInstruments();
         if (status is not { Fault: null, IsRebuilding: false })
             return;
         string[][] activeAlarmLabels = [.. _store.Alarms.Current
-            .Select(alarm => new[] { alarm.Kind.ToString().ToUpperInvariant(), PeerMetrics.LabelOf(_members.IdOf(alarm.Member)) })];
+            .Select(alarm => new[] { alarm.Kind.ToString().ToUpperInvariant(), PeerMetrics.LabelOf(_members.EtcdIdOf(alarm.Member)) })];
         foreach (string[] alarm in _alarms.GetAllLabelValues().Concat(activeAlarmLabels).ToArray())
             _alarms.WithLabels(alarm).Set(activeAlarmLabels.Any(alarm.SequenceEqual) ? 1 : 0);
         try
@@ -84,7 +85,7 @@ internal sealed class ServerMetrics : IDisposable
     {
         AddGauge("etcd_server_has_leader", "Whether the member knows a leader.", status => status.Leader is null ? 0 : 1);
         AddGauge("etcd_server_is_leader", "Whether the member is the leader.", status => status.Role == Raft.Role.Leader ? 1 : 0);
-        AddGauge("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.IsLearner ? 1 : 0);
+        AddGauge("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.IsSelfManuallyPromotedLearner ? 1 : 0);
         AddGauge("etcd_server_proposals_committed_total", "The last entry that is committed.", status => status.Committed.Value);
         AddGauge("etcd_server_proposals_applied_total", "The last entry that was applied.", status => status.Applied.Value);
         Gauge pendingWrites = _factory.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
@@ -94,7 +95,7 @@ internal sealed class ServerMetrics : IDisposable
         Counter failedReads = _factory.CreateCounter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.");
         _handlersByInstrument["raftkv.reads"] = (value, outcome, _) => failedReads.Inc(outcome == "confirmed" ? 0 : value);
         Counter slowReads = _factory.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");
-        _handlersByInstrument["raftkv.read.duration"] = (value, _, _) => slowReads.Inc(value < SlowReadSeconds ? 0 : 1);
+        _handlersByInstrument["raftkv.read.duration"] = (value, _, _) => slowReads.Inc(value < SlowReadThresholdSeconds ? 0 : 1);
         Counter leaderChanges = _factory.CreateCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
         leaderChanges.Inc(_store.Leader is null ? 0 : 1);
         _handlersByInstrument["raftkv.leader.changes"] = (value, _, _) => leaderChanges.Inc(value);
@@ -168,21 +169,21 @@ internal sealed class ServerMetrics : IDisposable
         _handlersByInstrument["raftkv.state.fetched"] = (_, outcome, _) =>
             Interlocked.Increment(ref snapshotCountsByOutcome[outcome == "installed" ? 0 : 1]);
         // "0" is etcd's label for an unknown sender.
-        _publishers.Add(_ => receivedSnapshots.WithLabels("0").IncTo(snapshotCountsByOutcome[0]));
-        _publishers.Add(_ => failedSnapshots.WithLabels("0").IncTo(snapshotCountsByOutcome[1]));
+        _metricUpdaters.Add(_ => receivedSnapshots.WithLabels("0").IncTo(snapshotCountsByOutcome[0]));
+        _metricUpdaters.Add(_ => failedSnapshots.WithLabels("0").IncTo(snapshotCountsByOutcome[1]));
     }
 
     private void AddGauge(string name, string help, Func<KeyValueStoreStatus, double> getValue)
     {
         Gauge gauge = _factory.CreateGauge(name, help);
-        _publishers.Add(status => gauge.Set(getValue(status)));
+        _metricUpdaters.Add(status => gauge.Set(getValue(status)));
     }
 
     // The label is evaluated at each scrape, because a joining member learns its ID after startup.
     private void AddInfoGauge(string name, string label, Func<string> getValue)
     {
         Gauge gauge = _factory.CreateGauge(name, $"Always 1; the label {label} has the value.", label);
-        _publishers.Add(_ =>
+        _metricUpdaters.Add(_ =>
         {
             string currentLabel = getValue();
             foreach (string[] staleLabels in gauge.GetAllLabelValues().Where(labels => labels[0] != currentLabel).ToArray())

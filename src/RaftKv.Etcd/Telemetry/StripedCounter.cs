@@ -17,5 +17,5 @@ internal sealed class StripedCounter(ICounter metric)
     public void Add(long count = 1) =>
         Interlocked.Add(ref _counters[(Thread.GetCurrentProcessorId() % StripeCount + 1) * CountersPerCacheLine], count);
 
-    public void Publish() => metric.IncTo(Value);
+    public void PublishToPrometheus() => metric.IncTo(Value);
 }

@@ -9,17 +9,17 @@ internal sealed class WatchMetrics(MetricFactory factory)
     private readonly Gauge _streams = factory.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.");
     private readonly Gauge _watches = factory.CreateGauge("etcd_debugging_mvcc_watcher_total", "Active watches.");
     private readonly Gauge _slowWatches = factory.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
-    private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _openStreams = [];
+    private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _streamStatsCallbacks = [];
 
     /// <summary>Registers a stream's callback, which reports the stream's state at scrape time.</summary>
-    public void AddStream(Func<(int Watches, bool IsSlow)> getStats) => _openStreams.TryAdd(getStats, true);
+    public void AddStream(Func<(int Watches, bool IsSlow)> getStats) => _streamStatsCallbacks.TryAdd(getStats, true);
 
-    public void RemoveStream(Func<(int Watches, bool IsSlow)> getStats) => _openStreams.TryRemove(getStats, out _);
+    public void RemoveStream(Func<(int Watches, bool IsSlow)> getStats) => _streamStatsCallbacks.TryRemove(getStats, out _);
 
     /// <summary>Brings the metrics up to date.</summary>
-    public void Publish()
+    public void PublishToPrometheus()
     {
-        (int Watches, bool IsSlow)[] streamStats = [.. _openStreams.Keys.Select(getStats => getStats())];
+        (int Watches, bool IsSlow)[] streamStats = [.. _streamStatsCallbacks.Keys.Select(getStats => getStats())];
         _streams.Set(streamStats.Length);
         _watches.Set(streamStats.Sum(stream => stream.Watches));
         _slowWatches.Set(streamStats.Sum(stream => stream.IsSlow ? stream.Watches : 0));

@@ -12,24 +12,24 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Checks the permissions of a call's user. While authentication is disabled, only confidential keys are protected.</summary>
 internal sealed class AccessChecker(
-    AuthStore auth, ITokenProvider tokens, ConfidentialKeyGuard confidentialKeyGuard, IOptions<EtcdApiOptions> options)
+    AuthStore auth, IAuthTokenProvider tokens, ConfidentialKeyGuard confidentialKeyGuard, IOptions<EtcdApiOptions> options)
 {
     private const string BearerPrefix = "Bearer ";
 
     // The user who opened a stream, captured when the stream was admitted. Checks use it instead of the call's credentials.
-    private User? _pinnedUser;
+    private User? _streamUser;
 
     /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
-    public object AuthVersion => auth.Current;
+    public object AuthStateMarker => auth.Current;
 
-    /// <summary>The name of the user that <see cref="PinUser"/> captured, even if that user has been deleted since.</summary>
-    public string? PinnedUserName => _pinnedUser?.Name.ToStringUtf8();
+    /// <summary>The name of the user that <see cref="BindToStreamUser"/> captured, even if that user has been deleted since.</summary>
+    public string? StreamUserName => _streamUser?.Name.ToStringUtf8();
 
     /// <summary>Whether authentication is enabled.</summary>
     public bool IsAuthEnabled => auth.Current.Enabled;
 
     /// <summary>Requires an authenticated user.</summary>
-    public void RequireUser(ServerCallContext context)
+    public void RequireAuthenticatedUser(ServerCallContext context)
     {
         AuthData data = auth.Current;
         if (data.Enabled)
@@ -55,7 +55,7 @@ internal sealed class AccessChecker(
     }
 
     /// <summary>Whether the caller is root, is the given user, or has the given role. Always true while authentication is disabled.</summary>
-    public bool IsRootOrMatches(ServerCallContext context, string? user, string? role)
+    public bool IsRootOrUserOrHasRole(ServerCallContext context, string? user, string? role)
     {
         AuthData data = auth.Current;
         if (!data.Enabled)
@@ -68,7 +68,8 @@ internal sealed class AccessChecker(
     /// Returns the checks for the rest of a stream. They fail once its user is deleted, has a new password or lacks the permission. As in etcd, they
     /// do not fail because the stream's token has expired.
     /// </summary>
-    public AccessChecker PinUser(ServerCallContext context) => new(auth, tokens, confidentialKeyGuard, options) { _pinnedUser = FindUser(context) };
+    public AccessChecker BindToStreamUser(ServerCallContext context) =>
+        new(auth, tokens, confidentialKeyGuard, options) { _streamUser = FindUser(context) };
 
     /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
     public User? FindUser(ServerCallContext context)
@@ -84,7 +85,7 @@ internal sealed class AccessChecker(
     }
 
     /// <summary>Whether a call was rejected only because its token has expired.</summary>
-    public bool HasExpiredToken(ServerCallContext context) => TokenOf(context) is { } token && tokens.HasExpired(auth.Current, token);
+    public bool HasExpiredToken(ServerCallContext context) => TokenOf(context) is { } token && tokens.IsAuthenticButExpired(auth.Current, token);
 
     private static string? TokenOf(ServerCallContext context) => (context.GetHeader("token") ?? context.GetHeader("authorization")) switch
     {
@@ -94,9 +95,9 @@ internal sealed class AccessChecker(
 
     private User Authenticate(AuthData data, ServerCallContext context)
     {
-        if (_pinnedUser is not null)
+        if (_streamUser is not null)
         {
-            return data.Users.FirstOrDefault(user => user.Name == _pinnedUser.Name && user.Password == _pinnedUser.Password)
+            return data.Users.FirstOrDefault(user => user.Name == _streamUser.Name && user.Password == _streamUser.Password)
                 ?? throw EtcdErrorStatus.InvalidToken.ToException();
         }
         if (TokenOf(context) is { } token)
@@ -105,12 +106,12 @@ internal sealed class AccessChecker(
             return AuthStore.FindUser(data, name) ?? throw EtcdErrorStatus.InvalidToken.ToException();
         }
         // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.
-        if (options.Value.TakesUsersFromCertificates && context.GetHeader(GatewayCallContext.GatewayMarkerKey) is null
+        if (options.Value.TakesUsersFromCertificates && context.GetHeader(JsonGatewayCallContext.GatewayMarkerKey) is null
             && context.ResolveHttpContext()
                 .Connection.ClientCertificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false) is { Length: > 0 } commonName)
         {
             return AuthStore.FindUser(data, commonName) ?? throw EtcdErrorStatus.PermissionDenied.ToException();
         }
-        throw EtcdErrorStatus.UserEmpty.ToException();
+        throw EtcdErrorStatus.UserNameEmpty.ToException();
     }
 }

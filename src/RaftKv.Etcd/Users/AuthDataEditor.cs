@@ -13,7 +13,7 @@ internal static class AuthDataEditor
     public static void EnableAuth(AuthData data)
     {
         if (AuthStore.FindUser(data, AuthStore.RootName) is not { } root)
-            throw EtcdErrorStatus.RootMissing.ToException();
+            throw EtcdErrorStatus.RootUserMissing.ToException();
         if (!root.Roles.Contains(AuthStore.RootName))
             throw EtcdErrorStatus.RootWithoutRole.ToException();
         data.Enabled = true;
@@ -57,7 +57,7 @@ internal static class AuthDataEditor
         byte[] hash = new byte[hashedPassword.Length];
         return Convert.TryFromBase64String(hashedPassword, hash, out int length)
             ? ByteString.CopyFrom(hash, 0, length)
-            : throw EtcdErrorStatus.HashNotBase64.ToException();
+            : throw EtcdErrorStatus.PasswordHashNotBase64.ToException();
     }
 
     public static void DeleteUser(AuthData data, string name)

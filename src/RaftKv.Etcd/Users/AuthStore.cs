@@ -16,9 +16,9 @@ internal sealed class AuthStore(KeyValueStore store)
     /// <summary>The name of the record.</summary>
     public const string RecordName = "etcd/auth";
 
-    private const int SecretBytes = 32;
+    private const int TokenSigningSecretBytes = 32;
 
-    private readonly CachedRecord<AuthData> _record = new(store.Records, RecordName, Parse) { NeedsOpenStore = true };
+    private readonly ParsedStoreRecordCache<AuthData> _record = new(store.Records, RecordName, Parse) { ThrowsUntilStoreIsOpen = true };
 
     /// <summary>This member's local state.</summary>
     public AuthData Current => _record.Value;
@@ -26,7 +26,7 @@ internal sealed class AuthStore(KeyValueStore store)
     /// <summary>Updates the state with compare-and-swap, and retries on a conflict.</summary>
     /// <param name="change">Modifies a copy of the state, or throws to reject the change. It may run more than once.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public Task ChangeAsync(Action<AuthData> change, CancellationToken cancellationToken) => _record.ChangeAsync(
+    public Task UpdateAtomicallyAsync(Action<AuthData> change, CancellationToken cancellationToken) => _record.UpdateAtomicallyAsync(
         bytes =>
         {
             AuthData changedData = Parse(bytes);
@@ -36,14 +36,14 @@ internal sealed class AuthStore(KeyValueStore store)
             if (changedData.Equals(previousData) && (bytes.IsEmpty || !changedData.Secret.IsEmpty))
                 return null;
             if (changedData.Secret.IsEmpty)
-                changedData.Secret = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(SecretBytes));
+                changedData.Secret = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(TokenSigningSecretBytes));
             return changedData.ToByteArray();
         },
         cancellationToken);
 
     /// <summary>Generates the token signing secret for a state that was imported without one.</summary>
-    public Task EnsureSecretAsync(CancellationToken cancellationToken) =>
-        Current is { Revision: > 1, Secret.IsEmpty: true } ? ChangeAsync(static _ => { }, cancellationToken) : Task.CompletedTask;
+    public Task EnsureTokenSigningSecretAsync(CancellationToken cancellationToken) =>
+        Current is { Revision: > 1, Secret.IsEmpty: true } ? UpdateAtomicallyAsync(static _ => { }, cancellationToken) : Task.CompletedTask;
 
     public static User? FindUser(AuthData data, string name) => data.Users.FirstOrDefault(user => user.Name.ToStringUtf8() == name);
 

@@ -18,12 +18,12 @@ internal sealed class ConfidentialKeyGuard(IEnumerable<ConfidentialPrefix> prefi
         "etcdserver: permission denied: the application has confidential keys, which this request could reach. Such a request needs a client "
         + "certificate, the application's authorization, or EtcdApiOptions.ServesConfidentialKeys");
 
-    private readonly ConfidentialKeys _keys = options.Value.ServesConfidentialKeys
-        ? ConfidentialKeys.None
-        : new ConfidentialKeys(prefixes.Where(static keys => keys.StoreKey is null).Select(static keys => keys.Prefix));
+    private readonly ConfidentialKeyRanges _keys = options.Value.ServesConfidentialKeys
+        ? ConfidentialKeyRanges.None
+        : new ConfidentialKeyRanges(prefixes.Where(static keys => keys.StoreKey is null).Select(static keys => keys.Prefix));
 
     /// <summary>Whether confidential keys exist and the call's client may not access them.</summary>
-    public bool IsRestricted(ServerCallContext context)
+    public bool IsClientRestricted(ServerCallContext context)
     {
         if (_keys.IsEmpty)
             return false;
@@ -34,14 +34,14 @@ internal sealed class ConfidentialKeyGuard(IEnumerable<ConfidentialPrefix> prefi
     /// <summary>Rejects a restricted client's range if it overlaps a confidential prefix.</summary>
     public void RequireAccess(ServerCallContext context, ByteString key, ByteString rangeEnd)
     {
-        if (IsRestricted(context) && _keys.Overlaps(WireConverter.Range(key, rangeEnd)))
+        if (IsClientRestricted(context) && _keys.Overlaps(EtcdMessageConverter.Range(key, rangeEnd)))
             throw new RpcException(DeniedStatus);
     }
 
     /// <summary>
     /// Rejects requests that could expose all keys indirectly: snapshots, adding or moving a member, and changes that could give a user access.
     /// </summary>
-    public static void RejectIndirectAccess(object request)
+    public static void RejectIfMayExposeAllKeys(object request)
     {
         if (request is SnapshotRequest or MemberAddRequest or MemberUpdateRequest or AuthEnableRequest or AuthUserAddRequest
             or AuthUserChangePasswordRequest or AuthUserGrantRoleRequest or AuthRoleGrantPermissionRequest)

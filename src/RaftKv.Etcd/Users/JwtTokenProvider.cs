@@ -13,7 +13,7 @@ namespace RaftKv.Etcd.Users;
 /// use. It also lacks EdDSA, and the claims would still need custom checks. This class only splits the token, and .NET does all cryptography
 /// (<see cref="JwtSigner"/>). Tests check the same tokens against etcd.
 /// </remarks>
-internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : ITokenProvider
+internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : IAuthTokenProvider
 {
     private readonly JwtSigner _signer = new(options);
 
@@ -46,7 +46,7 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
         return revision < data.Revision ? throw EtcdErrorStatus.AuthRevisionOld.ToException() : user.GetString();
     }
 
-    public bool HasExpired(AuthData data, string token)
+    public bool IsAuthenticButExpired(AuthData data, string token)
     {
         using JsonDocument? document = VerifyAndParse(token);
         return document?.RootElement is { ValueKind: JsonValueKind.Object } claims

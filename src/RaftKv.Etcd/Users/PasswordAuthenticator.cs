@@ -6,7 +6,7 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Verifies a user's password and issues a token.</summary>
-internal sealed class PasswordAuthenticator(AuthStore auth, ITokenProvider tokens)
+internal sealed class PasswordAuthenticator(AuthStore auth, IAuthTokenProvider tokens)
 {
     /// <exception cref="RpcException">Authentication is disabled, or the name or password is wrong.</exception>
     public async Task<string> IssueTokenAsync(string name, string password, CancellationToken cancellationToken)

@@ -15,76 +15,80 @@ internal sealed class RequestAuthorizer(
     /// <summary>Whether authentication is on.</summary>
     public bool IsAuthEnabled => access.IsAuthEnabled;
 
-    /// <inheritdoc cref="AccessChecker.PinUser"/>
-    public RequestAuthorizer PinUser(ServerCallContext context) => new(access.PinUser(context), confidentialKeyGuard, store, options);
+    /// <inheritdoc cref="AccessChecker.BindToStreamUser"/>
+    public RequestAuthorizer BindToStreamUser(ServerCallContext context) =>
+        new(access.BindToStreamUser(context), confidentialKeyGuard, store, options);
 
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
-    public async ValueTask CheckAsync(ServerCallContext context, object request)
+    public async ValueTask AuthorizeAsync(ServerCallContext context, object request)
     {
         if (!access.IsAuthEnabled)
         {
-            if (!confidentialKeyGuard.IsRestricted(context))
+            if (!confidentialKeyGuard.IsClientRestricted(context))
                 return;
-            ConfidentialKeyGuard.RejectIndirectAccess(request);
+            ConfidentialKeyGuard.RejectIfMayExposeAllKeys(request);
         }
         switch (request)
         {
             case RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest:
-                CheckKeys(context, request);
+                AuthorizeKeys(context, request);
                 break;
             case DeclareCacheRequest cache:
                 access.RequirePermission(
-                    context, Kind.Write, cache.KeyPrefix, WireConverter.ToByteString(KeyRange.Prefix(cache.KeyPrefix.Memory).End ?? new byte[1]));
+                    context, Kind.Write, cache.KeyPrefix,
+                    EtcdMessageConverter.ToByteString(KeyRange.Prefix(cache.KeyPrefix.Memory).End ?? new byte[1]));
                 break;
             case LeaseRevokeRequest revoke:
-                await CheckLeaseAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
+                await AuthorizeLeaseKeysAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
                 break;
             case LeaseTimeToLiveRequest { Keys: true } query:
-                await CheckLeaseAsync(context, query.ID, Kind.Read).ConfigureAwait(false);
+                await AuthorizeLeaseKeysAsync(context, query.ID, Kind.Read).ConfigureAwait(false);
                 break;
             case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest or OpenSessionRequest
                 or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
-                access.RequireUser(context);
+                access.RequireAuthenticatedUser(context);
                 break;
             case LockRequest or UnlockRequest or CampaignRequest or ProclaimRequest or LeaderRequest or ResignRequest:
-                CheckLockOrElection(context, request);
+                AuthorizeLockOrElection(context, request);
                 break;
             // Anyone may log in and check the health. Users may read their own account and roles.
             case AuthenticateRequest or Grpc.Health.V1.HealthCheckRequest:
             case AuthStatusRequest when options.Value.ReportedVersion.Minor >= 7:
                 break;
-            case AuthUserGetRequest user when access.IsRootOrMatches(context, user.Name, null):
+            case AuthUserGetRequest user when access.IsRootOrUserOrHasRole(context, user.Name, null):
                 break;
-            case AuthRoleGetRequest role when access.IsRootOrMatches(context, null, role.Role):
+            case AuthRoleGetRequest role when access.IsRootOrUserOrHasRole(context, null, role.Role):
                 break;
             default:
                 access.RequireRoot(context);
                 break;
         }
-        foreach (long leaseId in RequiredPermissions.LeasesOf(request))
-            await CheckLeaseAsync(context, leaseId, Kind.Write).ConfigureAwait(false);
+        foreach (long leaseId in RequiredPermissions.LeaseIdsUsedByPuts(request))
+            await AuthorizeLeaseKeysAsync(context, leaseId, Kind.Write).ConfigureAwait(false);
     }
 
     /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
-    public async ValueTask CheckLeaseAsync(ServerCallContext context, long leaseId, Kind permission)
+    public async ValueTask AuthorizeLeaseKeysAsync(ServerCallContext context, long leaseId, Kind permission)
     {
         // Skip the lookup for root, because a lease may have many keys.
         if (leaseId == 0
-            || (access.IsAuthEnabled ? access.IsRootOrMatches(context, user: null, AuthStore.RootName) : !confidentialKeyGuard.IsRestricted(context)))
+            || (access.IsAuthEnabled
+                ? access.IsRootOrUserOrHasRole(context, user: null, AuthStore.RootName)
+                : !confidentialKeyGuard.IsClientRestricted(context)))
             return;
         if (await store.Leases.GetAsync(leaseId, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } leaseStatus)
             return;
         foreach (ReadOnlyMemory<byte> key in leaseStatus.Keys)
-            access.RequirePermission(context, permission, WireConverter.ToByteString(key), ByteString.Empty);
+            access.RequirePermission(context, permission, EtcdMessageConverter.ToByteString(key), ByteString.Empty);
     }
 
-    private void CheckKeys(ServerCallContext context, object request)
+    private void AuthorizeKeys(ServerCallContext context, object request)
     {
         foreach ((Kind permission, ByteString key, ByteString rangeEnd) in RequiredPermissions.Of(request))
             access.RequirePermission(context, permission, key, rangeEnd);
     }
 
-    private void CheckLockOrElection(ServerCallContext context, object request)
+    private void AuthorizeLockOrElection(ServerCallContext context, object request)
     {
         (ByteString nameOrKey, bool isName, bool isWrite) = request switch
         {
@@ -96,8 +100,8 @@ internal sealed class RequestAuthorizer(
             _ => (((ResignRequest)request).Leader?.Key ?? ByteString.Empty, false, true),
         };
         KeyRange range = isName ? LockContenderQueue.KeysUnder(nameOrKey.Memory) : KeyRange.Single(nameOrKey.Memory);
-        ByteString end = isName ? WireConverter.ToByteString(range.End ?? new byte[1]) : ByteString.Empty;
-        ByteString start = WireConverter.ToByteString(range.Start);
+        ByteString end = isName ? EtcdMessageConverter.ToByteString(range.End ?? new byte[1]) : ByteString.Empty;
+        ByteString start = EtcdMessageConverter.ToByteString(range.Start);
         if (isWrite)
             access.RequirePermission(context, Kind.Write, start, end);
         // All requests except Unlock also read the key.

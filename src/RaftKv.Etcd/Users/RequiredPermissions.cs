@@ -28,11 +28,11 @@ internal static class RequiredPermissions
     }
 
     /// <summary>Returns the leases to which a request may attach keys, in both branches of a transaction. 0 means no lease.</summary>
-    public static IEnumerable<long> LeasesOf(object request) => request switch
+    public static IEnumerable<long> LeaseIdsUsedByPuts(object request) => request switch
     {
         PutRequest put => [put.Lease],
         TxnRequest transaction => transaction.Success.Concat(transaction.Failure).SelectMany(
-            operation => LeasesOf(InnerRequest(operation))).Distinct(),
+            operation => LeaseIdsUsedByPuts(InnerRequest(operation))).Distinct(),
         LockRequest lockRequest => [lockRequest.Lease],
         CampaignRequest campaign => [campaign.Lease],
         ProclaimRequest { Leader: { } leader } => [leader.Lease],

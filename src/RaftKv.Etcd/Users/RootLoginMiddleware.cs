@@ -12,7 +12,7 @@ namespace RaftKv.Etcd.Users;
 /// The browser prompts for a name and a password. A cookie then holds a token, which avoids a slow password check on every request.
 /// </remarks>
 internal sealed class RootLoginMiddleware(
-    AuthStore auth, ITokenProvider tokens, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers)
+    AuthStore auth, IAuthTokenProvider tokens, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers)
 {
     private const string CookieName = "raftkv-token";
     private const string BasicSchemePrefix = "Basic ";
@@ -28,7 +28,7 @@ internal sealed class RootLoginMiddleware(
             : null;
         if (!data.Enabled || user is not null)
         {
-            context.Items[AuditEntry.UserNameItemKey] = user;
+            context.Items[AuditEntry.UserNameHttpItemKey] = user;
             await next(context).ConfigureAwait(false);
             return;
         }
@@ -59,7 +59,7 @@ internal sealed class RootLoginMiddleware(
             return null;
         bool isAdmitted = await TrySetCookieAsync(data, context, name, password).ConfigureAwait(false);
         AuditEntry entry = new("console", "sign-in", HttpCallerIdentity.RemoteAddressOf(context)) { User = isAdmitted ? name : null };
-        entry.Target.AddText("name", Encoding.UTF8.GetBytes(name));
+        entry.Target.AddTextIfLoggable("name", Encoding.UTF8.GetBytes(name));
         _audit.Record(entry, isAdmitted ? AuditResult.Succeeded : AuditResult.Denied);
         return isAdmitted ? name : null;
     }

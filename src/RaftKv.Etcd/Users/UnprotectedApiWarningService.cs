@@ -14,7 +14,7 @@ internal sealed class UnprotectedApiWarningService(
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>Whether any port requires client certificates. If so, other ports are assumed to serve only metrics.</summary>
-    public bool RequiresCertificates { get; set; }
+    public bool AnyPortRequiresClientCertificate { get; set; }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -22,7 +22,7 @@ internal sealed class UnprotectedApiWarningService(
         TaskCompletionSource applicationStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using (lifetime.ApplicationStarted.Register(applicationStarted.SetResult))
             await applicationStarted.Task.WaitAsync(stoppingToken).ConfigureAwait(false);
-        if (RequiresCertificates || !EndpointAuthorizationInspector.IsUnprotected(services, this))
+        if (AnyPortRequiresClientCertificate || !EndpointAuthorizationInspector.HasUnprotectedEndpoint(services, this))
             return;
         while (!store.Completion.IsCompleted)
         {

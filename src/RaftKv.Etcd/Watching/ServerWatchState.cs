@@ -7,10 +7,10 @@ internal sealed class ServerWatchState(WatchCreateRequest request, WatchPermissi
 {
     public WatchPermissionChecker PermissionChecker => permissionChecker;
 
-    public bool WantsProgress { get; } = request.ProgressNotify;
+    public bool WantsProgressNotifications { get; } = request.ProgressNotify;
 
     public bool AcceptsFragments { get; } = request.Fragment;
 
     /// <summary>Whether the watch has received events since the last periodic progress report.</summary>
-    public bool HadEvents { get; set; }
+    public bool HadEventsSinceProgressReport { get; set; }
 }

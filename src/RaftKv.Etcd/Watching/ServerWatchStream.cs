@@ -23,14 +23,14 @@ internal sealed class ServerWatchStream(
     Func<WatchCreateRequest, WatchPermissionChecker> createPermissionChecker) : IDisposable
 {
     // Buffered responses are flushed when they exceed this size.
-    private const int UnsentBytesMax = 64 * 1024;
+    private const int UnflushedBytesMax = 64 * 1024;
 
     // Limits a turn, so that a steady flow of events cannot starve the client's requests.
-    private const int NotificationsPerPass = 1024;
+    private const int NotificationsPerSendPassMax = 1024;
 
     private const long AllWatchesId = -1;
 
-    private static readonly TimeSpan SlowThreshold = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan SlowStreamThreshold = TimeSpan.FromMilliseconds(100);
     private static readonly ByteString SmallestKey = ByteString.CopyFrom(0);
     private static readonly WriteOptions BufferedWriteOptions = new(WriteFlags.BufferHint);
 
@@ -40,18 +40,18 @@ internal sealed class ServerWatchStream(
     private readonly SemaphoreSlim _writeLock = new(1);
     private readonly Dictionary<long, ServerWatchState> _statesByWatchId = [];
     private ResponseHeader? _cachedHeader;
-    private int _unsentBytes;
+    private int _unflushedBytes;
     private long _nextWatchId;
     private bool _isProgressRequested;
     private bool _isPeriodicProgressDue;
 
     // The timestamp since which the stream has continuously had events to send, or 0 if it is idle.
-    private long _behindSince;
+    private long _backlogStartTimestamp;
 
     /// <summary>Returns the number of watches, and whether the stream has lagged for more than 100 ms. Thread-safe.</summary>
     public (int Watches, bool IsSlow) GetStats() =>
-        (_statesByWatchId.Count, Volatile.Read(ref _behindSince) is not 0 and var behindSince
-            && TimeProvider.System.GetElapsedTime(behindSince) > SlowThreshold);
+        (_statesByWatchId.Count, Volatile.Read(ref _backlogStartTimestamp) is not 0 and var behindSince
+            && TimeProvider.System.GetElapsedTime(behindSince) > SlowStreamThreshold);
 
     /// <summary>Sends the events of all watches until the client disconnects.</summary>
     public async Task SendLoopAsync(CancellationToken cancellationToken)
@@ -60,24 +60,24 @@ internal sealed class ServerWatchStream(
         {
             Task readyTask = _watches.WaitAsync(cancellationToken);
             if (!readyTask.IsCompleted)
-                Volatile.Write(ref _behindSince, 0);
+                Volatile.Write(ref _backlogStartTimestamp, 0);
             await readyTask.ConfigureAwait(false);
-            if (_behindSince == 0)
-                Volatile.Write(ref _behindSince, TimeProvider.System.GetTimestamp());
-            await memoryLimiter.BeginPassAsync(cancellationToken).ConfigureAwait(false);
+            if (_backlogStartTimestamp == 0)
+                Volatile.Write(ref _backlogStartTimestamp, TimeProvider.System.GetTimestamp());
+            await memoryLimiter.BeginSendPassAsync(cancellationToken).ConfigureAwait(false);
             try
             {
-                await RunLockedAsync(SendEventsAsync, cancellationToken).ConfigureAwait(false);
+                await RunUnderWriteLockAsync(SendEventsAsync, cancellationToken).ConfigureAwait(false);
             }
             finally
             {
-                memoryLimiter.EndPass();
+                memoryLimiter.EndSendPass();
             }
         }
     }
 
     /// <summary>Handles a create, cancel or progress request.</summary>
-    public Task HandleAsync(WatchRequest request, CancellationToken cancellationToken) => RunLockedAsync(
+    public Task HandleAsync(WatchRequest request, CancellationToken cancellationToken) => RunUnderWriteLockAsync(
         token => request.RequestUnionCase switch
         {
             WatchRequest.RequestUnionOneofCase.CreateRequest => CreateWatchAsync(request.CreateRequest, token),
@@ -88,12 +88,12 @@ internal sealed class ServerWatchStream(
         cancellationToken);
 
     /// <summary>Sends a progress notification to each watch that requested them and has had no events since the last call.</summary>
-    public Task ReportWatchProgressAsync(CancellationToken cancellationToken) =>
-        RunLockedAsync(token => RequestProgressAsync(isForWholeStream: false, token), cancellationToken);
+    public Task ReportPerWatchProgressAsync(CancellationToken cancellationToken) =>
+        RunUnderWriteLockAsync(token => RequestProgressAsync(isForWholeStream: false, token), cancellationToken);
 
     /// <summary>Sends one progress notification for all watches, as if the client had requested it.</summary>
-    public Task ReportStreamProgressAsync(CancellationToken cancellationToken) =>
-        RunLockedAsync(token => RequestProgressAsync(isForWholeStream: true, token), cancellationToken);
+    public Task ReportWholeStreamProgressAsync(CancellationToken cancellationToken) =>
+        RunUnderWriteLockAsync(token => RequestProgressAsync(isForWholeStream: true, token), cancellationToken);
 
     public void Dispose()
     {
@@ -101,7 +101,7 @@ internal sealed class ServerWatchStream(
         _writeLock.Dispose();
     }
 
-    private async Task RunLockedAsync(Func<CancellationToken, Task> action, CancellationToken cancellationToken)
+    private async Task RunUnderWriteLockAsync(Func<CancellationToken, Task> action, CancellationToken cancellationToken)
     {
         await _writeLock.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
@@ -128,7 +128,7 @@ internal sealed class ServerWatchStream(
                 _watches.Remove(notification.Id);
             // Read one ahead, because the last write must flush.
             nextNotification = null;
-            bool isLast = count == NotificationsPerPass || !memoryLimiter.TryRead(_watches, out nextNotification);
+            bool isLast = count == NotificationsPerSendPassMax || !memoryLimiter.TryRead(_watches, out nextNotification);
             // Report progress before canceling. A client that logs in again resumes from its last progress, which for an idle watch may be compacted
             // by now.
             if (denialReason is not null && notification.Batch?.Events is [var firstEvent, ..])
@@ -147,7 +147,7 @@ internal sealed class ServerWatchStream(
                 cachedResponse = (batch, response, response.CalculateSize());
             }
             cachedResponse.Response.WatchId = notification.Id;
-            state.HadEvents = true;
+            state.HadEventsSinceProgressReport = true;
             await (state.AcceptsFragments && cachedResponse.Bytes > fragmentBytes
                 ? WriteFragmentsAsync(cachedResponse.Response, cancellationToken)
                 : WriteAsync(cachedResponse.Response, cachedResponse.Bytes, isLast, cancellationToken)).ConfigureAwait(false);
@@ -160,16 +160,17 @@ internal sealed class ServerWatchStream(
         if (request.Key.IsEmpty)
             request.Key = SmallestKey;
         ResponseHeader header = headers.ForCurrentRevision();
-        long id = request.WatchId == 0 ? NextFreeId() : request.WatchId;
+        long id = request.WatchId == 0 ? NextFreeWatchId() : request.WatchId;
         WatchPermissionChecker permissionChecker = createPermissionChecker(request);
-        string? refusal = permissionChecker.GetDenialReason() ?? Validate(request) ?? AddWatch(id, request, permissionChecker, header.Revision + 1);
+        string? refusal = permissionChecker.GetDenialReason()
+            ?? FindRequestError(request) ?? AddWatchOrGetError(id, request, permissionChecker, header.Revision + 1);
         WatchResponse response = refusal is null
             ? new WatchResponse { Header = header, WatchId = id, Created = true }
             : new WatchResponse { Header = header, WatchId = -1, Created = true, Canceled = true, CancelReason = refusal };
         await WriteAsync(response, isLast: true, cancellationToken).ConfigureAwait(false);
     }
 
-    private string? Validate(WatchCreateRequest request)
+    private string? FindRequestError(WatchCreateRequest request)
     {
         if (request.StartRevision < 0)
             return EtcdErrorStatus.Compacted.Detail;
@@ -181,7 +182,7 @@ internal sealed class ServerWatchStream(
             : null;
     }
 
-    private string? AddWatch(long id, WatchCreateRequest request, WatchPermissionChecker permissionChecker, long nextRevision)
+    private string? AddWatchOrGetError(long id, WatchCreateRequest request, WatchPermissionChecker permissionChecker, long nextRevision)
     {
         WatchOptions options = new()
         {
@@ -193,7 +194,7 @@ internal sealed class ServerWatchStream(
         };
         try
         {
-            _watches.Add(id, WireConverter.Range(request.Key, request.RangeEnd), options);
+            _watches.Add(id, EtcdMessageConverter.Range(request.Key, request.RangeEnd), options);
         }
         catch (InvalidRequestException e)
         {
@@ -203,7 +204,7 @@ internal sealed class ServerWatchStream(
         return null;
     }
 
-    private long NextFreeId()
+    private long NextFreeWatchId()
     {
         while (_statesByWatchId.ContainsKey(_nextWatchId))
             _nextWatchId++;
@@ -234,9 +235,9 @@ internal sealed class ServerWatchStream(
         List<long> watchIds = _isProgressRequested ? [AllWatchesId] : [];
         foreach ((long id, ServerWatchState state) in _isPeriodicProgressDue ? _statesByWatchId : [])
         {
-            if (state is { WantsProgress: true, HadEvents: false })
+            if (state is { WantsProgressNotifications: true, HadEventsSinceProgressReport: false })
                 watchIds.Add(id);
-            state.HadEvents = false;
+            state.HadEventsSinceProgressReport = false;
         }
         _isProgressRequested = _isPeriodicProgressDue = false;
         foreach (long id in watchIds)
@@ -271,7 +272,7 @@ internal sealed class ServerWatchStream(
     {
         WatchResponse response = new() { Header = HeaderFor(batch.Revision) };
         foreach (WatchEvent change in batch.Events)
-            response.Events.Add(WireConverter.ToWireEvent(change));
+            response.Events.Add(EtcdMessageConverter.ToWireEvent(change));
         return response;
     }
 
@@ -304,10 +305,10 @@ internal sealed class ServerWatchStream(
     // Only a write that flushes can block, so only that write needs the cancellation token.
     private Task WriteAsync(WatchResponse response, int bytes, bool isLast, CancellationToken cancellationToken)
     {
-        _unsentBytes += bytes;
-        bool shouldFlush = isLast || _unsentBytes > UnsentBytesMax;
+        _unflushedBytes += bytes;
+        bool shouldFlush = isLast || _unflushedBytes > UnflushedBytesMax;
         responses.WriteOptions = shouldFlush ? WriteOptions.Default : BufferedWriteOptions;
-        _unsentBytes = shouldFlush ? 0 : _unsentBytes;
+        _unflushedBytes = shouldFlush ? 0 : _unflushedBytes;
         return responses.WriteAsync(response, shouldFlush ? cancellationToken : CancellationToken.None);
     }
 }

@@ -22,7 +22,7 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, 
     public bool HasReadLargeBatch { get; private set; }
 
     /// <summary>Begins a turn. If the previous turn lacked memory, this waits for it without a timeout.</summary>
-    public async ValueTask BeginPassAsync(CancellationToken cancellationToken)
+    public async ValueTask BeginSendPassAsync(CancellationToken cancellationToken)
     {
         if (_neededBytes > 0)
             SetReservation(await responseLimiter.Pool.ReserveAsync(_neededBytes, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
@@ -53,7 +53,7 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, 
     }
 
     /// <summary>Ends the turn.</summary>
-    public void EndPass()
+    public void EndSendPass()
     {
         _reservation?.Dispose();
         (_reservation, _neededBytes, HasReadLargeBatch) = (null, HasReadLargeBatch ? _neededBytes : 0, false);
@@ -62,6 +62,6 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, 
     private void SetReservation(MemoryReservation reservation)
     {
         _reservation = reservation;
-        reservation.BeginClientWait(context.ResolveHttpContext().Abort);
+        reservation.BeginWaitingForClient(context.ResolveHttpContext().Abort);
     }
 }

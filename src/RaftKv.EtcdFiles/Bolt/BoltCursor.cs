@@ -11,14 +11,14 @@ public sealed class BoltCursor
     private const int DepthMax = 64;
 
     private readonly BoltFile _file;
-    private readonly List<Node> _path = [];
-    private readonly byte[][] _buffers = new byte[DepthMax][];
+    private readonly List<PageOnPath> _pathFromRoot = [];
+    private readonly byte[][] _pageBuffersByDepth = new byte[DepthMax][];
     private byte[] _keyBuffer = [];
     private int _keyLength = -1;
     private long _pageReadBudget;
 
     // A page on the cursor's path, or the inline leaf of a small bucket.
-    private sealed class Node(byte[] bytes, int start, int length, long pageNumber, bool isLeaf, int count)
+    private sealed class PageOnPath(byte[] bytes, int start, int length, long pageNumber, bool isLeaf, int count)
     {
         public int ElementIndex { get; set; } = -1;
 
@@ -28,7 +28,7 @@ public sealed class BoltCursor
 
         public bool IsLeaf => isLeaf;
 
-        public int Count => count;
+        public int ElementCount => count;
     }
 
     internal BoltCursor(BoltFile file) => (_file, _pageReadBudget) = (file, file.PageCount);
@@ -44,8 +44,8 @@ public sealed class BoltCursor
     {
         get
         {
-            (int start, int keyLength, int valueLength) = ReadLeafElement(_path[^1]);
-            return _path[^1].Bytes.Slice(start + keyLength, valueLength);
+            (int start, int keyLength, int valueLength) = ReadLeafElement(_pathFromRoot[^1]);
+            return _pathFromRoot[^1].Bytes.Slice(start + keyLength, valueLength);
         }
     }
 
@@ -53,12 +53,12 @@ public sealed class BoltCursor
     /// <exception cref="EtcdFileException">The database is damaged.</exception>
     public bool MoveNext()
     {
-        while (_path.Count > 0)
+        while (_pathFromRoot.Count > 0)
         {
-            Node node = _path[^1];
-            if (++node.ElementIndex >= node.Count)
+            PageOnPath node = _pathFromRoot[^1];
+            if (++node.ElementIndex >= node.ElementCount)
             {
-                _path.RemoveAt(_path.Count - 1);
+                _pathFromRoot.RemoveAt(_pathFromRoot.Count - 1);
                 continue;
             }
             if (!node.IsLeaf)
@@ -75,7 +75,7 @@ public sealed class BoltCursor
     /// <summary>Opens a cursor on the bucket that the current entry refers to.</summary>
     internal BoltCursor OpenBucket()
     {
-        Node node = _path[^1];
+        PageOnPath node = _pathFromRoot[^1];
         ReadOnlySpan<byte> value = Value;
         if ((BinaryPrimitives.ReadUInt32LittleEndian(CurrentElement(node)) & BoltFormat.BucketElementFlag) == 0
             || value.Length < BoltFormat.BucketHeaderBytes)
@@ -86,35 +86,35 @@ public sealed class BoltCursor
         // A small bucket is stored inline: its page is part of the value.
         BoltCursor inlineBucket = new(_file);
         byte[] page = value[BoltFormat.BucketHeaderBytes..].ToArray();
-        inlineBucket._path.Add(inlineBucket.ParseNode(page, page.Length, node.PageNumber));
+        inlineBucket._pathFromRoot.Add(inlineBucket.ParsePage(page, page.Length, node.PageNumber));
         return inlineBucket;
     }
 
     private void Descend(long pageNumber)
     {
-        if (_path.Count == DepthMax)
+        if (_pathFromRoot.Count == DepthMax)
             throw _file.DamagedError(pageNumber, "exceeds the maximum tree depth");
-        byte[] buffer = _buffers[_path.Count] ?? [];
-        int length = _file.ReadPage(pageNumber, ref buffer);
-        _buffers[_path.Count] = buffer;
+        byte[] buffer = _pageBuffersByDepth[_pathFromRoot.Count] ?? [];
+        int length = _file.ReadPageWithOverflow(pageNumber, ref buffer);
+        _pageBuffersByDepth[_pathFromRoot.Count] = buffer;
         _pageReadBudget -= length / _file.PageBytes;
         if (_pageReadBudget < 0)
             throw _file.DamagedError(pageNumber, "is referenced twice");
-        _path.Add(ParseNode(buffer, length, pageNumber));
+        _pathFromRoot.Add(ParsePage(buffer, length, pageNumber));
     }
 
-    private Node ParseNode(byte[] bytes, int length, long pageNumber)
+    private PageOnPath ParsePage(byte[] bytes, int length, long pageNumber)
     {
-        ushort kind = length < BoltFormat.HeaderBytes ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8));
+        ushort kind = length < BoltFormat.PageHeaderBytes ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8));
         int count = kind == 0 ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(10));
         if (kind is not (BoltFormat.LeafPageFlag or BoltFormat.BranchPageFlag))
             throw _file.DamagedError(pageNumber, "is neither a leaf nor a branch");
-        if (BoltFormat.HeaderBytes + (count * BoltFormat.ElementBytes) > length || (count == 0 && kind == BoltFormat.BranchPageFlag))
+        if (BoltFormat.PageHeaderBytes + (count * BoltFormat.ElementHeaderBytes) > length || (count == 0 && kind == BoltFormat.BranchPageFlag))
             throw _file.DamagedError(pageNumber, $"has an invalid entry count of {count}");
-        return new Node(bytes, 0, length, pageNumber, kind == BoltFormat.LeafPageFlag, count);
+        return new PageOnPath(bytes, 0, length, pageNumber, kind == BoltFormat.LeafPageFlag, count);
     }
 
-    private void LoadKey(Node node)
+    private void LoadKey(PageOnPath node)
     {
         (int start, int keyLength, _) = ReadLeafElement(node);
         ReadOnlySpan<byte> key = node.Bytes.Slice(start, keyLength);
@@ -126,14 +126,14 @@ public sealed class BoltCursor
         _keyLength = keyLength;
     }
 
-    private static ReadOnlySpan<byte> CurrentElement(Node node) =>
-        node.Bytes.Slice(BoltFormat.HeaderBytes + (node.ElementIndex * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
+    private static ReadOnlySpan<byte> CurrentElement(PageOnPath node) =>
+        node.Bytes.Slice(BoltFormat.PageHeaderBytes + (node.ElementIndex * BoltFormat.ElementHeaderBytes), BoltFormat.ElementHeaderBytes);
 
     // Returns the offset of the current key in its page, and the lengths of the key and the value.
-    private (int Start, int KeyLength, int ValueLength) ReadLeafElement(Node node)
+    private (int Start, int KeyLength, int ValueLength) ReadLeafElement(PageOnPath node)
     {
         ReadOnlySpan<byte> element = CurrentElement(node);
-        long start = BoltFormat.HeaderBytes + (node.ElementIndex * BoltFormat.ElementBytes)
+        long start = BoltFormat.PageHeaderBytes + (node.ElementIndex * BoltFormat.ElementHeaderBytes)
             + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
         long keyLength = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
         long valueLength = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);

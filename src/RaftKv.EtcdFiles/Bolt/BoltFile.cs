@@ -19,7 +19,7 @@ public sealed class BoltFile : IDisposable
     private static readonly int[] FileLockedHResults = [11, 35, unchecked((int)0x80070020)];
 
     private readonly SafeFileHandle _handle;
-    private long _rootPage;
+    private long _rootPageNumber;
 
     private BoltFile(string path, SafeFileHandle handle) => (Path, _handle) = (path, handle);
 
@@ -63,7 +63,7 @@ public sealed class BoltFile : IDisposable
     public IReadOnlyList<string> ListBuckets()
     {
         List<string> names = [];
-        BoltCursor bucketCursor = new(this, _rootPage);
+        BoltCursor bucketCursor = new(this, _rootPageNumber);
         while (bucketCursor.MoveNext())
             names.Add(Encoding.UTF8.GetString(bucketCursor.Key));
         return names;
@@ -73,7 +73,7 @@ public sealed class BoltFile : IDisposable
     public BoltCursor Read(string bucket)
     {
         byte[] name = Encoding.UTF8.GetBytes(bucket);
-        BoltCursor bucketCursor = new(this, _rootPage);
+        BoltCursor bucketCursor = new(this, _rootPageNumber);
         while (bucketCursor.MoveNext())
         {
             if (bucketCursor.Key.SequenceEqual(name))
@@ -86,7 +86,7 @@ public sealed class BoltFile : IDisposable
     public void Dispose() => _handle.Dispose();
 
     /// <summary>Reads a page and its overflow pages into a buffer, which grows as needed. Returns their total length.</summary>
-    internal int ReadPage(long pageNumber, ref byte[] buffer)
+    internal int ReadPageWithOverflow(long pageNumber, ref byte[] buffer)
     {
         if (pageNumber < 2 || pageNumber >= PageCount)
             throw DamagedError(pageNumber, "is referenced but does not exist");
@@ -127,17 +127,17 @@ public sealed class BoltFile : IDisposable
     private void ReadMetaPages()
     {
         (long Transaction, long Root, long Pages, int PageBytes)? newestMeta = null;
-        byte[] bytes = new byte[BoltFormat.HeaderBytes + BoltFormat.MetaBytes];
+        byte[] bytes = new byte[BoltFormat.PageHeaderBytes + BoltFormat.MetaRecordBytes];
         for (int offset = 0; offset <= PageBytesMax; offset = offset == 0 ? PageBytesMin : 2 * offset)
         {
-            if (RandomAccess.Read(_handle, bytes, offset) < bytes.Length || ParseMeta(bytes.AsSpan(BoltFormat.HeaderBytes)) is not { } meta)
+            if (RandomAccess.Read(_handle, bytes, offset) < bytes.Length || ParseMeta(bytes.AsSpan(BoltFormat.PageHeaderBytes)) is not { } meta)
                 continue;
             if ((offset == 0 || offset == meta.PageBytes) && (newestMeta is null || meta.Transaction > newestMeta.Value.Transaction))
                 newestMeta = meta;
         }
         if (newestMeta is not { } chosenMeta)
             throw EtcdFileException.Damaged(Path, 0, "both meta pages of the database are invalid");
-        (_, _rootPage, PageCount, PageBytes) = chosenMeta;
+        (_, _rootPageNumber, PageCount, PageBytes) = chosenMeta;
     }
 
     private static (long Transaction, long Root, long Pages, int PageBytes)? ParseMeta(ReadOnlySpan<byte> meta)

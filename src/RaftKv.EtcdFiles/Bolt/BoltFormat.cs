@@ -5,9 +5,9 @@ namespace RaftKv.EtcdFiles.Bolt;
 /// <summary>The constants and the page header of bbolt's format. Numbers are little-endian.</summary>
 internal static class BoltFormat
 {
-    public const int HeaderBytes = 16;
-    public const int ElementBytes = 16;
-    public const int MetaBytes = 64;
+    public const int PageHeaderBytes = 16;
+    public const int ElementHeaderBytes = 16;
+    public const int MetaRecordBytes = 64;
     public const int BucketHeaderBytes = 16;
 
     public const ushort BranchPageFlag = 1;
@@ -30,7 +30,7 @@ internal static class BoltFormat
     public static ulong Checksum(ReadOnlySpan<byte> meta)
     {
         ulong hash = 0xCBF29CE484222325;
-        foreach (byte nextByte in meta[..(MetaBytes - sizeof(ulong))])
+        foreach (byte nextByte in meta[..(MetaRecordBytes - sizeof(ulong))])
             hash = (hash ^ nextByte) * 0x100000001B3;
         return hash;
     }

@@ -25,22 +25,22 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
     private readonly IncrementalHash? _digest;
     private readonly byte[] _buffer = [];
     private readonly List<(byte[] Name, long Root)> _buckets = [];
-    private readonly List<(int KeyLength, int ValueLength)> _entries = [];
-    private readonly List<ChildPage> _leaves = [];
+    private readonly List<(int KeyLength, int ValueLength)> _currentLeafEntries = [];
+    private readonly List<ChildPageReference> _leaves = [];
     private readonly byte[] _leafHeader = new byte[PageBytes];
     private byte[] _leafData = new byte[PageBytes];
 
     // The first key of each leaf, concatenated. Separate arrays would mean millions of objects.
-    private byte[] _firstKeys = new byte[PageBytes];
+    private byte[] _firstKeysOfLeaves = new byte[PageBytes];
     private int _firstKeysLength;
     private int _firstKeyOffset;
     private byte[] _bucketName = [];
     private int _leafDataLength;
     private int _bufferedBytes;
-    private long _nextPage = 2;
+    private long _nextPageNumber = 2;
 
-    // A page, and the location of its first key in _firstKeys.
-    private readonly record struct ChildPage(int KeyOffset, int KeyLength, long Page);
+    // A page, and the location of its first key in _firstKeysOfLeaves.
+    private readonly record struct ChildPageReference(int KeyOffset, int KeyLength, long PageNumber);
 
     private BoltWriter(Stream? output, BoltLayout layout)
     {
@@ -53,8 +53,8 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
         WriteMeta(1, 1, layout);
     }
 
-    /// <summary>Whether this is the measuring pass, in which <see cref="AddLengthOnly"/> can replace <see cref="Add"/>.</summary>
-    internal bool IsMeasuring => _output is null;
+    /// <summary>Whether this is the measuring pass, in which <see cref="AddEntryByValueLength"/> can replace <see cref="Add"/>.</summary>
+    internal bool IsSizeMeasuringPass => _output is null;
 
     /// <summary>Computes the layout of a database without writing it.</summary>
     /// <param name="fill">Adds all buckets.</param>
@@ -102,7 +102,7 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
     }
 
     /// <summary>Adds an entry given only its value's length. Use it only in the measuring pass.</summary>
-    internal void AddLengthOnly(ReadOnlySpan<byte> key, int valueLength)
+    internal void AddEntryByValueLength(ReadOnlySpan<byte> key, int valueLength)
     {
         BeginEntry(key, valueLength);
         _leafDataLength += key.Length + valueLength;
@@ -111,9 +111,9 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
     /// <summary>Ends a bucket.</summary>
     public void EndBucket()
     {
-        if (_entries.Count > 0 || _leaves.Count == 0)
+        if (_currentLeafEntries.Count > 0 || _leaves.Count == 0)
             EndLeaf(0);
-        _buckets.Add((_bucketName, EndTree()));
+        _buckets.Add((_bucketName, WriteBranchesUpToRoot()));
     }
 
     /// <summary>Adds a bucket without entries.</summary>
@@ -137,92 +137,92 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
             Add(name, value);
         }
         EndLeaf(BoltFormat.BucketElementFlag);
-        long rootPage = EndTree();
-        return new BoltLayout(rootPage, _nextPage);
+        long rootPage = WriteBranchesUpToRoot();
+        return new BoltLayout(rootPage, _nextPageNumber);
     }
 
     private void BeginEntry(ReadOnlySpan<byte> key, int valueLength)
     {
-        if (_entries.Count > 0 && PageLength() + BoltFormat.ElementBytes + key.Length + valueLength > PageBytes)
+        if (_currentLeafEntries.Count > 0 && CurrentLeafBytes() + BoltFormat.ElementHeaderBytes + key.Length + valueLength > PageBytes)
             EndLeaf(0);
-        if (_entries.Count == 0)
+        if (_currentLeafEntries.Count == 0)
             RecordFirstKey(key);
-        _entries.Add((key.Length, valueLength));
+        _currentLeafEntries.Add((key.Length, valueLength));
     }
 
-    private int PageLength() => BoltFormat.HeaderBytes + (_entries.Count * BoltFormat.ElementBytes) + _leafDataLength;
+    private int CurrentLeafBytes() => BoltFormat.PageHeaderBytes + (_currentLeafEntries.Count * BoltFormat.ElementHeaderBytes) + _leafDataLength;
 
     private void EndLeaf(uint flags)
     {
-        (int firstKeyOffset, int firstKeyLength) = _entries.Count == 0 ? (0, 0) : (_firstKeyOffset, _entries[0].KeyLength);
-        int length = PageLength();
+        (int firstKeyOffset, int firstKeyLength) = _currentLeafEntries.Count == 0 ? (0, 0) : (_firstKeyOffset, _currentLeafEntries[0].KeyLength);
+        int length = CurrentLeafBytes();
         if (_output is null)
         {
-            _leaves.Add(new ChildPage(firstKeyOffset, firstKeyLength, AllocatePages(length)));
+            _leaves.Add(new ChildPageReference(firstKeyOffset, firstKeyLength, AllocatePages(length)));
         }
         else
         {
             // _leafHeader is large enough: a leaf with several entries never exceeds one page.
             Span<byte> leafHeader = _leafHeader.AsSpan(0, length - _leafDataLength);
             int pageCount = PageCountFor(length);
-            BoltFormat.WriteHeader(leafHeader, _nextPage, BoltFormat.LeafPageFlag, _entries.Count, pageCount - 1);
+            BoltFormat.WriteHeader(leafHeader, _nextPageNumber, BoltFormat.LeafPageFlag, _currentLeafEntries.Count, pageCount - 1);
             int dataOffset = leafHeader.Length;
-            for (int index = 0; index < _entries.Count; index++)
+            for (int index = 0; index < _currentLeafEntries.Count; index++)
             {
-                int offset = BoltFormat.HeaderBytes + (index * BoltFormat.ElementBytes);
+                int offset = BoltFormat.PageHeaderBytes + (index * BoltFormat.ElementHeaderBytes);
                 Span<byte> element = leafHeader[offset..];
                 BinaryPrimitives.WriteUInt32LittleEndian(element, flags);
                 BinaryPrimitives.WriteInt32LittleEndian(element[4..], dataOffset - offset);
-                BinaryPrimitives.WriteInt32LittleEndian(element[8..], _entries[index].KeyLength);
-                BinaryPrimitives.WriteInt32LittleEndian(element[12..], _entries[index].ValueLength);
-                dataOffset += _entries[index].KeyLength + _entries[index].ValueLength;
+                BinaryPrimitives.WriteInt32LittleEndian(element[8..], _currentLeafEntries[index].KeyLength);
+                BinaryPrimitives.WriteInt32LittleEndian(element[12..], _currentLeafEntries[index].ValueLength);
+                dataOffset += _currentLeafEntries[index].KeyLength + _currentLeafEntries[index].ValueLength;
             }
             WriteBytes(leafHeader);
             WriteBytes(_leafData.AsSpan(0, _leafDataLength));
             WriteZeros((pageCount * PageBytes) - length);
-            _leaves.Add(new ChildPage(firstKeyOffset, firstKeyLength, AllocatePages(length)));
+            _leaves.Add(new ChildPageReference(firstKeyOffset, firstKeyLength, AllocatePages(length)));
         }
-        _entries.Clear();
+        _currentLeafEntries.Clear();
         _leafDataLength = 0;
     }
 
     private void RecordFirstKey(ReadOnlySpan<byte> key)
     {
-        if (_firstKeys.Length < _firstKeysLength + key.Length)
-            Array.Resize(ref _firstKeys, Math.Max(2 * _firstKeys.Length, _firstKeysLength + key.Length));
-        key.CopyTo(_firstKeys.AsSpan(_firstKeysLength));
+        if (_firstKeysOfLeaves.Length < _firstKeysLength + key.Length)
+            Array.Resize(ref _firstKeysOfLeaves, Math.Max(2 * _firstKeysOfLeaves.Length, _firstKeysLength + key.Length));
+        key.CopyTo(_firstKeysOfLeaves.AsSpan(_firstKeysLength));
         _firstKeyOffset = _firstKeysLength;
         _firstKeysLength += key.Length;
     }
 
     // Adds levels of branch pages until only the root remains.
-    private long EndTree()
+    private long WriteBranchesUpToRoot()
     {
-        List<ChildPage> levelPages = [.. _leaves];
+        List<ChildPageReference> levelPages = [.. _leaves];
         _leaves.Clear();
         while (levelPages.Count > 1)
         {
-            List<ChildPage> parents = [];
+            List<ChildPageReference> parents = [];
             for (int index = 0; index < levelPages.Count;)
             {
-                int count = BranchChildCount(levelPages, index);
-                parents.Add(levelPages[index] with { Page = WriteBranch(CollectionsMarshal.AsSpan(levelPages).Slice(index, count)) });
+                int count = ChildCountForNextBranch(levelPages, index);
+                parents.Add(levelPages[index] with { PageNumber = WriteBranch(CollectionsMarshal.AsSpan(levelPages).Slice(index, count)) });
                 index += count;
             }
             levelPages = parents;
         }
         _firstKeysLength = 0;
-        return levelPages[0].Page;
+        return levelPages[0].PageNumber;
     }
 
     // Returns the number of children for the next branch page. Every page gets at least two, including the last.
-    private static int BranchChildCount(List<ChildPage> levelPages, int startIndex)
+    private static int ChildCountForNextBranch(List<ChildPageReference> levelPages, int startIndex)
     {
-        int bytes = BoltFormat.HeaderBytes;
+        int bytes = BoltFormat.PageHeaderBytes;
         int count = 0;
         while (startIndex + count < levelPages.Count)
         {
-            bytes += BoltFormat.ElementBytes + levelPages[startIndex + count].KeyLength;
+            bytes += BoltFormat.ElementHeaderBytes + levelPages[startIndex + count].KeyLength;
             if (bytes > PageBytes && count >= 2)
                 break;
             count++;
@@ -231,24 +231,24 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
         return remainingChildren == 1 ? (count > 2 ? count - 1 : count + 1) : count;
     }
 
-    private long WriteBranch(ReadOnlySpan<ChildPage> children)
+    private long WriteBranch(ReadOnlySpan<ChildPageReference> children)
     {
-        int length = BoltFormat.HeaderBytes;
-        foreach (ChildPage child in children)
-            length += BoltFormat.ElementBytes + child.KeyLength;
+        int length = BoltFormat.PageHeaderBytes;
+        foreach (ChildPageReference child in children)
+            length += BoltFormat.ElementHeaderBytes + child.KeyLength;
         if (_output is not null)
         {
             byte[] page = new byte[PageCountFor(length) * PageBytes];
-            BoltFormat.WriteHeader(page, _nextPage, BoltFormat.BranchPageFlag, children.Length, PageCountFor(length) - 1);
-            int dataOffset = BoltFormat.HeaderBytes + (children.Length * BoltFormat.ElementBytes);
+            BoltFormat.WriteHeader(page, _nextPageNumber, BoltFormat.BranchPageFlag, children.Length, PageCountFor(length) - 1);
+            int dataOffset = BoltFormat.PageHeaderBytes + (children.Length * BoltFormat.ElementHeaderBytes);
             for (int index = 0; index < children.Length; index++)
             {
-                ChildPage child = children[index];
-                int offset = BoltFormat.HeaderBytes + (index * BoltFormat.ElementBytes);
+                ChildPageReference child = children[index];
+                int offset = BoltFormat.PageHeaderBytes + (index * BoltFormat.ElementHeaderBytes);
                 BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(offset), dataOffset - offset);
                 BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(offset + 4), child.KeyLength);
-                BinaryPrimitives.WriteInt64LittleEndian(page.AsSpan(offset + 8), child.Page);
-                _firstKeys.AsSpan(child.KeyOffset, child.KeyLength).CopyTo(page.AsSpan(dataOffset));
+                BinaryPrimitives.WriteInt64LittleEndian(page.AsSpan(offset + 8), child.PageNumber);
+                _firstKeysOfLeaves.AsSpan(child.KeyOffset, child.KeyLength).CopyTo(page.AsSpan(dataOffset));
                 dataOffset += child.KeyLength;
             }
             WriteBytes(page);
@@ -260,8 +260,8 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
 
     private long AllocatePages(int length)
     {
-        long pageNumber = _nextPage;
-        _nextPage += PageCountFor(length);
+        long pageNumber = _nextPageNumber;
+        _nextPageNumber += PageCountFor(length);
         return pageNumber;
     }
 
@@ -269,7 +269,7 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
     {
         byte[] page = new byte[PageBytes];
         BoltFormat.WriteHeader(page, pageNumber, BoltFormat.MetaPageFlag, 0, 0);
-        Span<byte> meta = page.AsSpan(BoltFormat.HeaderBytes, BoltFormat.MetaBytes);
+        Span<byte> meta = page.AsSpan(BoltFormat.PageHeaderBytes, BoltFormat.MetaRecordBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(meta, BoltFormat.Magic);
         BinaryPrimitives.WriteUInt32LittleEndian(meta[4..], BoltFormat.Version);
         BinaryPrimitives.WriteUInt32LittleEndian(meta[8..], PageBytes);

@@ -46,7 +46,8 @@ public sealed class EtcdLog
     public IReadOnlyList<(ulong Index, ulong Term)> Snapshots => _snapshots;
 
     /// <summary>The newest committed snapshot, or zeros. A crash can leave a snapshot record without the commit that follows it.</summary>
-    internal (ulong Index, ulong Term) NewestSnapshot => _snapshots.Where(snapshot => snapshot.Index <= Math.Max(State.Commit, _leaderSnapshotIndex))
+    internal (ulong Index, ulong Term) NewestCommittedSnapshot => _snapshots.Where(
+        snapshot => snapshot.Index <= Math.Max(State.Commit, _leaderSnapshotIndex))
         .DefaultIfEmpty().Max();
 
     /// <summary>Returns the term of an entry, or 0 if the log no longer has it.</summary>
@@ -74,7 +75,7 @@ public sealed class EtcdLog
                 using EtcdWalSegmentReader segment = new(files[index], index == files.Length - 1, checksum);
                 while (segment.MoveNext())
                     log.ReadRecord(segment, keeps);
-                checksum = segment.Checksum;
+                checksum = segment.RunningChecksum;
             }
             catch (Exception e) when (e is UnauthorizedAccessException or IOException and not EtcdFileException)
             {
@@ -83,7 +84,7 @@ public sealed class EtcdLog
         }
         if (!log._hasMetadata)
             throw EtcdFileException.Damaged(folder, 0, "the log has no member ID");
-        if (log.NewestSnapshot is { Index: > 0 } newestSnapshot
+        if (log.NewestCommittedSnapshot is { Index: > 0 } newestSnapshot
             && (newestSnapshot.Index > log.LastIndex || log.TermOf(newestSnapshot.Index) != newestSnapshot.Term))
             log.ResumeAfterSnapshot(newestSnapshot);
         return log;
@@ -130,7 +131,7 @@ public sealed class EtcdLog
 
     private void ReadRecord(EtcdWalSegmentReader segment, Func<EtcdLogEntry, bool> shouldKeep)
     {
-        ProtoReader fieldReader = new(segment.Data.Span);
+        ProtoReader fieldReader = new(segment.RecordPayload.Span);
         switch (segment.Kind)
         {
             case EtcdWalRecordKind.Metadata:
@@ -190,8 +191,8 @@ public sealed class EtcdLog
                     index = fieldReader.NumberValue;
                     break;
                 case 4:
-                    segment.Data.Span.Overlaps(fieldReader.Bytes, out int offset);
-                    data = fieldReader.Bytes.IsEmpty ? default : segment.Data.Slice(offset, fieldReader.Bytes.Length);
+                    segment.RecordPayload.Span.Overlaps(fieldReader.Bytes, out int offset);
+                    data = fieldReader.Bytes.IsEmpty ? default : segment.RecordPayload.Slice(offset, fieldReader.Bytes.Length);
                     break;
             }
         }

@@ -10,17 +10,17 @@ internal sealed class EtcdLogWriter(Stream file)
     /// <summary>The name of every log's first file.</summary>
     public const string FirstSegmentName = "0000000000000000-0000000000000000.wal";
 
-    private uint _checksum;
+    private uint _runningChecksum;
 
     /// <summary>Begins the log of a member.</summary>
     public void WriteHeader(ulong nodeId, ulong clusterId)
     {
         Write(EtcdWalRecordKind.Checksum, []);
         Write(EtcdWalRecordKind.Metadata, new ProtoWriter().WriteNumber(1, nodeId).WriteNumber(2, clusterId).ToArray());
-        WriteSnapshot(0, 0);
+        WriteSnapshotRecord(0, 0);
     }
 
-    public void WriteSnapshot(ulong index, ulong term) =>
+    public void WriteSnapshotRecord(ulong index, ulong term) =>
         Write(EtcdWalRecordKind.Snapshot, new ProtoWriter().WriteNumber(1, index).WriteNumber(2, term).ToArray());
 
     public void Write(EtcdLogEntry entry)
@@ -36,8 +36,8 @@ internal sealed class EtcdLogWriter(Stream file)
 
     private void Write(EtcdWalRecordKind kind, byte[] data)
     {
-        _checksum = kind == EtcdWalRecordKind.Checksum ? _checksum : Crc32C.Compute(_checksum, data);
-        ProtoWriter fieldWriter = new ProtoWriter().WriteNumber(1, (ulong)kind).WriteNumber(2, _checksum);
+        _runningChecksum = kind == EtcdWalRecordKind.Checksum ? _runningChecksum : Crc32C.Compute(_runningChecksum, data);
+        ProtoWriter fieldWriter = new ProtoWriter().WriteNumber(1, (ulong)kind).WriteNumber(2, _runningChecksum);
         byte[] record = (kind == EtcdWalRecordKind.Checksum ? fieldWriter : fieldWriter.WriteBytes(3, data)).ToArray();
         int paddingBytes = (8 - (record.Length % 8)) % 8;
         Span<byte> length = stackalloc byte[sizeof(ulong)];

@@ -9,10 +9,10 @@ namespace RaftKv.EtcdFiles.Log;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdRequest
 {
-    internal const int VersionField = 1300;
-    internal const int AttributesField = 1301;
+    internal const int ClusterVersionSetFieldNumber = 1300;
+    internal const int MemberAttributesFieldNumber = 1301;
 
-    private const int V2RequestField = 2;
+    private const int V2RequestFieldNumber = 2;
 
     /// <summary>Classifies an entry's data.</summary>
     public static EtcdRequestKind KindOf(ReadOnlySpan<byte> data)
@@ -24,7 +24,7 @@ public static class EtcdRequest
         ProtoReader fieldReader = new(data);
         while (fieldReader.MoveNext())
         {
-            if (fieldReader.FieldNumber is VersionField or AttributesField)
+            if (fieldReader.FieldNumber is ClusterVersionSetFieldNumber or MemberAttributesFieldNumber)
                 return EtcdRequestKind.Membership;
         }
         return EtcdRequestKind.Request;
@@ -41,7 +41,7 @@ public static class EtcdRequest
         {
             switch (fieldReader.FieldNumber)
             {
-                case V2RequestField when fieldReader.IsLengthDelimited && ReadV2(fieldReader.Bytes) is { } innerRequest:
+                case V2RequestFieldNumber when fieldReader.IsLengthDelimited && ReadV2(fieldReader.Bytes) is { } innerRequest:
                     return innerRequest;
                 case 2 when fieldReader.IsLengthDelimited && fieldReader.Bytes.Length < 16:
                     request = request with { Method = fieldReader.Text };
@@ -64,13 +64,13 @@ public static class EtcdRequest
                     request = request with { IsConditional = true };
                     break;
                 case 9:
-                    request = request with { ExpiresAt = (long)fieldReader.NumberValue };
+                    request = request with { ExpiresAtUnixNanos = (long)fieldReader.NumberValue };
                     break;
                 case 12:
                     request = request with { IsRecursive = fieldReader.NumberValue != 0 };
                     break;
                 case 15:
-                    request = request with { SyncTime = (long)fieldReader.NumberValue };
+                    request = request with { ExpireUpToUnixNanos = (long)fieldReader.NumberValue };
                     break;
             }
         }

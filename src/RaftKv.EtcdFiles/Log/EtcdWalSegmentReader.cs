@@ -16,7 +16,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
 
     private readonly FileStream _file;
     private readonly bool _isLastSegment;
-    private byte[] _record = new byte[4096];
+    private byte[] _recordBuffer = new byte[4096];
     private long _offset;
     private int _paddingBytes;       // The number of padding bytes after the current record.
 
@@ -26,16 +26,16 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     public EtcdWalSegmentReader(string path, bool isLast, uint? checksum)
     {
         _file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, BufferBytes);
-        (_isLastSegment, Checksum) = (isLast, checksum);
+        (_isLastSegment, RunningChecksum) = (isLast, checksum);
     }
 
     /// <summary>The running checksum.</summary>
-    public uint? Checksum { get; private set; }
+    public uint? RunningChecksum { get; private set; }
 
     public EtcdWalRecordKind Kind { get; private set; }
 
     /// <summary>The record's payload. It is valid until the next record is read.</summary>
-    public ReadOnlyMemory<byte> Data { get; private set; }
+    public ReadOnlyMemory<byte> RecordPayload { get; private set; }
 
     /// <summary>Reads the next record. Returns false at the end.</summary>
     /// <exception cref="EtcdFileException">The file is damaged.</exception>
@@ -44,22 +44,22 @@ internal sealed class EtcdWalSegmentReader : IDisposable
         while (TryReadFrame(out int length))
         {
             long start = _offset;
-            ReadOnlySpan<byte> record = _record.AsSpan(0, length);
-            if (!TryParse(record, out uint checksum))
+            ReadOnlySpan<byte> record = _recordBuffer.AsSpan(0, length);
+            if (!TryParseRecord(record, out uint checksum))
                 return StopAtTornTail(start, length, "cannot be read");
             if (Kind == EtcdWalRecordKind.Checksum)
             {
                 // The first remaining file has no predecessor to compare with, so its checksum record seeds the running checksum.
-                if (Checksum is { } runningChecksum && runningChecksum != checksum)
+                if (RunningChecksum is { } runningChecksum && runningChecksum != checksum)
                     throw DamagedError(start, "does not continue where the file before it ended");
-                Checksum = checksum;
+                RunningChecksum = checksum;
                 AdvancePastFrame(length);
                 continue;
             }
-            uint expectedChecksum = Crc32C.Compute(Checksum ?? 0, Data.Span);
+            uint expectedChecksum = Crc32C.Compute(RunningChecksum ?? 0, RecordPayload.Span);
             if (checksum != expectedChecksum)
                 return StopAtTornTail(start, length, "fails its checksum");
-            Checksum = expectedChecksum;
+            RunningChecksum = expectedChecksum;
             AdvancePastFrame(length);
             return true;
         }
@@ -91,19 +91,19 @@ internal sealed class EtcdWalSegmentReader : IDisposable
         if (size + (ulong)paddingBytes > (ulong)(remainingBytes - FrameHeaderBytes))
             return _isLastSegment ? false : throw DamagedError("is truncated");
         length = (int)Math.Min(size + (ulong)paddingBytes, (ulong)Array.MaxLength);
-        if (_record.Length < length)
-            _record = new byte[Math.Max(length, 2 * Math.Min(_record.Length, Array.MaxLength / 2))];
-        _file.ReadExactly(_record, 0, length);
+        if (_recordBuffer.Length < length)
+            _recordBuffer = new byte[Math.Max(length, 2 * Math.Min(_recordBuffer.Length, Array.MaxLength / 2))];
+        _file.ReadExactly(_recordBuffer, 0, length);
         _paddingBytes = paddingBytes;
         return true;
     }
 
     private void AdvancePastFrame(int length) => _offset += FrameHeaderBytes + length;
 
-    private bool TryParse(ReadOnlySpan<byte> record, out uint checksum)
+    private bool TryParseRecord(ReadOnlySpan<byte> record, out uint checksum)
     {
         checksum = 0;
-        (Kind, Data) = (0, default);
+        (Kind, RecordPayload) = (0, default);
         ProtoReader fieldReader = new(record[..^_paddingBytes]);
         while (fieldReader.MoveNext())
         {
@@ -117,7 +117,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
                     break;
                 case 3:
                     record.Overlaps(fieldReader.Bytes, out int offset);
-                    Data = fieldReader.Bytes.IsEmpty ? default : _record.AsMemory(offset, fieldReader.Bytes.Length);
+                    RecordPayload = fieldReader.Bytes.IsEmpty ? default : _recordBuffer.AsMemory(offset, fieldReader.Bytes.Length);
                     break;
             }
         }
@@ -130,7 +130,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
         for (int offset = 0; _isLastSegment && offset < length;)
         {
             int bytesInSector = (int)Math.Min(SectorBytes - ((start + FrameHeaderBytes + offset) % SectorBytes), length - offset);
-            if (!_record.AsSpan(offset, bytesInSector).ContainsAnyExcept((byte)0))
+            if (!_recordBuffer.AsSpan(offset, bytesInSector).ContainsAnyExcept((byte)0))
                 return false;
             offset += bytesInSector;
         }

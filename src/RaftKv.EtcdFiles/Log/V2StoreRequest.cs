@@ -16,8 +16,8 @@ internal readonly record struct V2StoreRequest(string Method, string Path, strin
     public bool IsRecursive { get; init; }
 
     /// <summary>When the key expires, in nanoseconds since 1970, or 0 for never.</summary>
-    public long ExpiresAt { get; init; }
+    public long ExpiresAtUnixNanos { get; init; }
 
     /// <summary>For SYNC, the time up to which keys expire, in nanoseconds since 1970.</summary>
-    public long SyncTime { get; init; }
+    public long ExpireUpToUnixNanos { get; init; }
 }

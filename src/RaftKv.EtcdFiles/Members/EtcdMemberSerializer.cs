@@ -24,7 +24,7 @@ internal static class EtcdMemberSerializer
     }
 
     /// <summary>Returns the member, updated with the fields that the object contains.</summary>
-    public static EtcdMemberInfo Read(EtcdMemberInfo member, JsonElement json) => member with
+    public static EtcdMemberInfo MergeJsonFields(EtcdMemberInfo member, JsonElement json) => member with
     {
         PeerUrls = ReadUrls(json, "peerURLs") ?? member.PeerUrls,
         ClientUrls = ReadUrls(json, "clientURLs") ?? member.ClientUrls,

@@ -46,7 +46,7 @@ public sealed class EtcdMembership
     }
 
     /// <summary>Whether an ID belongs to a current or removed member.</summary>
-    internal bool IsKnownId(ulong id) => _members.ContainsKey(id) || _removedIds.Contains(id);
+    internal bool IsCurrentOrRemovedId(ulong id) => _members.ContainsKey(id) || _removedIds.Contains(id);
 
     /// <summary>Checks cheaply whether an entry may change the membership or the v2 keys.</summary>
     public static bool Concerns(EtcdLogEntry entry)
@@ -69,7 +69,7 @@ public sealed class EtcdMembership
     }
 
     /// <summary>If an entry adds a learner while one already exists, returns the new learner's ID. Otherwise returns null.</summary>
-    internal ulong? AdditionalLearnerId(EtcdLogEntry entry)
+    internal ulong? FindSecondLearnerId(EtcdLogEntry entry)
     {
         if (!entry.IsConfiguration || !_members.Values.Any(member => member.IsLearner))
             return null;
@@ -123,8 +123,8 @@ public sealed class EtcdMembership
         }
         // An update changes only the peer URLs. The learner flag, the name and the client URLs are kept.
         EtcdMemberInfo updatedMember = kind == ConfChangeKind.Update && existingMember is not null
-            ? existingMember with { PeerUrls = EtcdMemberSerializer.Read(existingMember, json.RootElement).PeerUrls }
-            : EtcdMemberSerializer.Read(new EtcdMemberInfo { Id = id, IsLearner = kind == ConfChangeKind.AddLearner }, json.RootElement);
+            ? existingMember with { PeerUrls = EtcdMemberSerializer.MergeJsonFields(existingMember, json.RootElement).PeerUrls }
+            : EtcdMemberSerializer.MergeJsonFields(new EtcdMemberInfo { Id = id, IsLearner = kind == ConfChangeKind.AddLearner }, json.RootElement);
         bool isUrlInUse = _members.Values.Any(other => other.Id != id && other.PeerUrls.Intersect(updatedMember.PeerUrls).Any());
         if (isUrlInUse || (kind == ConfChangeKind.Update) != existingMember is not null)
             return false;
@@ -140,13 +140,13 @@ public sealed class EtcdMembership
         while (fieldReader.MoveNext())
         {
             ProtoReader request = new(fieldReader.Bytes);
-            if (fieldReader.FieldNumber == EtcdRequest.VersionField)
+            if (fieldReader.FieldNumber == EtcdRequest.ClusterVersionSetFieldNumber)
             {
                 while (request.MoveNext())
                     Version = request.FieldNumber == 1 ? request.Text : Version;
                 return true;
             }
-            if (fieldReader.FieldNumber == EtcdRequest.AttributesField)
+            if (fieldReader.FieldNumber == EtcdRequest.MemberAttributesFieldNumber)
                 return ApplyAttributes(request);
         }
         return false;
@@ -169,7 +169,7 @@ public sealed class EtcdMembership
                     urls.Add(attributes.Text);
             }
         }
-        return TryUpdate(id, existingMember => existingMember with { Name = name, ClientUrls = urls });
+        return TryUpdateMember(id, existingMember => existingMember with { Name = name, ClientUrls = urls });
     }
 
     private bool ApplyV2Change(string path, string value)
@@ -184,15 +184,15 @@ public sealed class EtcdMembership
                 path[MembersPath.Length..^AttributesSuffix.Length], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id))
             return false;
         using JsonDocument? attributes = EtcdMemberSerializer.TryParse(System.Text.Encoding.UTF8.GetBytes(value));
-        return attributes is not null && TryUpdate(
+        return attributes is not null && TryUpdateMember(
             id, existingMember =>
-                EtcdMemberSerializer.Read(existingMember with { Name = "", ClientUrls = [] }, attributes.RootElement) with
+                EtcdMemberSerializer.MergeJsonFields(existingMember with { Name = "", ClientUrls = [] }, attributes.RootElement) with
                 {
                     PeerUrls = existingMember.PeerUrls,
                 });
     }
 
-    private bool TryUpdate(ulong id, Func<EtcdMemberInfo, EtcdMemberInfo> change)
+    private bool TryUpdateMember(ulong id, Func<EtcdMemberInfo, EtcdMemberInfo> change)
     {
         if (!_members.TryGetValue(id, out EtcdMemberInfo? existingMember))
             return false;

@@ -119,7 +119,7 @@ internal static class SnapFileMemberReader
             if (Child(Child(Child(node.Value, "Children"), part), "Value") is not { ValueKind: JsonValueKind.String } text)
                 continue;
             using JsonDocument? document = EtcdMemberSerializer.TryParse(System.Text.Encoding.UTF8.GetBytes(text.GetString()!));
-            member = document is null ? member : EtcdMemberSerializer.Read(member, document.RootElement);
+            member = document is null ? member : EtcdMemberSerializer.MergeJsonFields(member, document.RootElement);
         }
         return member;
     }

@@ -27,9 +27,9 @@ internal sealed class V2StoreKeyTracker
     {
         string path = request.Path;
         if (request.Method == "SYNC")
-            RemoveWhere((_, expiresAt) => expiresAt != 0 && expiresAt <= request.SyncTime);
+            RemoveWhere((_, expiresAt) => expiresAt != 0 && expiresAt <= request.ExpireUpToUnixNanos);
         else if (request.Method == "POST" && !request.IsDirectory && $"{path}/".StartsWith(RootPrefix, StringComparison.Ordinal))
-            Add($"{path}/{index}", request.ExpiresAt);       // etcd generates the real key name.
+            Add($"{path}/{index}", request.ExpiresAtUnixNanos);       // etcd generates the real key name.
         else if (!path.StartsWith(RootPrefix, StringComparison.Ordinal))
             return;
         else if (request.Method == "PUT" && !request.IsDirectory)
@@ -42,9 +42,9 @@ internal sealed class V2StoreKeyTracker
     {
         bool exists = _expiryByKey.TryGetValue(request.Path, out long expiresAt);
         if (!request.IsConditional)
-            Add(request.Path, request.ExpiresAt);
+            Add(request.Path, request.ExpiresAtUnixNanos);
         else if (exists)
-            Add(request.Path, expiresAt == 0 || request.ExpiresAt == 0 ? 0 : Math.Max(expiresAt, request.ExpiresAt));
+            Add(request.Path, expiresAt == 0 || request.ExpiresAtUnixNanos == 0 ? 0 : Math.Max(expiresAt, request.ExpiresAtUnixNanos));
     }
 
     private void RemoveWhere(Func<string, long, bool> shouldRemove)

@@ -12,24 +12,24 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
     private const int BufferBytes = 1 << 20;
 
     private readonly BoltFile _database;
-    private readonly Dictionary<string, byte[]> _meta;
-    private readonly long _revisionsSkipped;
+    private readonly Dictionary<string, byte[]> _metaBucket;
+    private readonly long _revisionBump;
 
     private EtcdSnapshotFile(BoltFile database, long revisionsSkipped)
     {
-        (_database, _revisionsSkipped) = (database, revisionsSkipped);
-        _meta = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta);
+        (_database, _revisionBump) = (database, revisionsSkipped);
+        _metaBucket = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta);
         foreach (string name in (string[])["consistent_index", "term", "confState"])
-            _meta.Remove(name);
+            _metaBucket.Remove(name);
         if (revisionsSkipped == 0)
             return;
         byte[] revisionKey = new byte[17];
         EtcdDatabase.WritePlace(revisionKey, NewestRevision() + revisionsSkipped, 0, isDeletion: false);
-        _meta["scheduledCompactRev"] = revisionKey;
+        _metaBucket["scheduledCompactRev"] = revisionKey;
     }
 
     /// <inheritdoc/>
-    public override IReadOnlyDictionary<string, byte[]> Meta => _meta;
+    public override IReadOnlyDictionary<string, byte[]> Meta => _metaBucket;
 
     /// <summary>The database as it is in the file, with no revisions skipped.</summary>
     public BoltFile Database => _database;
@@ -90,8 +90,8 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         while (cursor.MoveNext())
             writer.Add(cursor.Key, cursor.Value);
         // An entry with an empty value marks its revision as used.
-        if (bucket == EtcdDatabase.Keys && _revisionsSkipped > 0)
-            writer.Add(_meta["scheduledCompactRev"], default);
+        if (bucket == EtcdDatabase.Keys && _revisionBump > 0)
+            writer.Add(_metaBucket["scheduledCompactRev"], default);
     }
 
     /// <summary>Closes the file.</summary>
@@ -99,7 +99,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
 
     private long NewestRevision()
     {
-        long newestRevision = Math.Max(1, EtcdDatabase.CompactedRevision(_meta));
+        long newestRevision = Math.Max(1, EtcdDatabase.CompactedRevision(_metaBucket));
         BoltCursor cursor = _database.Read(EtcdDatabase.Keys);
         while (cursor.MoveNext())
         {

@@ -50,7 +50,7 @@ public sealed class EtcdSnapshotWriter
                 case EtcdDatabase.MembersRemoved:
                     break;
                 case EtcdDatabase.Meta:
-                    foreach ((string key, byte[] value) in BuildMeta())
+                    foreach ((string key, byte[] value) in BuildMetaBucket())
                         writer.Add(Encoding.ASCII.GetBytes(key), value);
                     break;
                 default:
@@ -62,7 +62,7 @@ public sealed class EtcdSnapshotWriter
     }
 
     // The log of a new directory has an entry for each member, all of term 1.
-    private SortedDictionary<string, byte[]> BuildMeta()
+    private SortedDictionary<string, byte[]> BuildMetaBucket()
     {
         SortedDictionary<string, byte[]> meta = new(StringComparer.Ordinal);
         foreach ((string key, byte[] value) in _content.Meta)

@@ -7,7 +7,7 @@ internal sealed class MemorySortRunCursor(SortRunBuffer buffer) : SortRunCursor
 
     public override bool MoveNext()
     {
-        if (_nextIndex == buffer.Count)
+        if (_nextIndex == buffer.VersionCount)
             return false;
         CurrentKey = buffer.SortKeys[_nextIndex++];
         return true;

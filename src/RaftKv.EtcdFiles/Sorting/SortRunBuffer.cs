@@ -7,32 +7,32 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="bytes">The capacity. A version that exceeds it gets a run of its own.</param>
 internal sealed class SortRunBuffer(int bytes) : IDisposable
 {
-    private NativeMemoryBlock _memory = new(RoundUp(bytes));
+    private NativeMemoryBlock _memory = new(AlignTo8Bytes(bytes));
     private int _recordBytes;
 
     /// <summary>The number of versions.</summary>
-    public int Count { get; private set; }
+    public int VersionCount { get; private set; }
 
     /// <summary>The size of the buffer.</summary>
     public int CapacityBytes => _memory.Length;
 
     /// <summary>The heads. They are in order after <see cref="Sort"/>.</summary>
     public Span<VersionSortKey> SortKeys =>
-        MemoryMarshal.Cast<byte, VersionSortKey>(_memory.Span[(_memory.Length - (Count * Unsafe.SizeOf<VersionSortKey>()))..]);
+        MemoryMarshal.Cast<byte, VersionSortKey>(_memory.Span[(_memory.Length - (VersionCount * Unsafe.SizeOf<VersionSortKey>()))..]);
 
     /// <summary>Adds a version, if there is room.</summary>
     public bool TryAdd(long revision, int subRevision, bool isDeletion, ReadOnlySpan<byte> record)
     {
-        long neededBytes = _recordBytes + record.Length + ((Count + 1L) * Unsafe.SizeOf<VersionSortKey>());
+        long neededBytes = _recordBytes + record.Length + ((VersionCount + 1L) * Unsafe.SizeOf<VersionSortKey>());
         if (neededBytes > _memory.Length)
         {
-            if (Count > 0)
+            if (VersionCount > 0)
                 return false;
             _memory.Dispose();
-            _memory = new NativeMemoryBlock(RoundUp(checked((int)neededBytes)));
+            _memory = new NativeMemoryBlock(AlignTo8Bytes(checked((int)neededBytes)));
         }
         record.CopyTo(_memory.Span[_recordBytes..]);
-        Count++;
+        VersionCount++;
         // Heads grow downwards, so the newest is at index 0.
         SortKeys[0] = new VersionSortKey(revision, subRevision, isDeletion, _recordBytes, record.Length);
         _recordBytes += record.Length;
@@ -47,10 +47,10 @@ internal sealed class SortRunBuffer(int bytes) : IDisposable
     public void Sort() => SortKeys.Sort();
 
     /// <summary>Empties the buffer for reuse.</summary>
-    public void Clear() => (Count, _recordBytes) = (0, 0);
+    public void Clear() => (VersionCount, _recordBytes) = (0, 0);
 
     public void Dispose() => _memory.Dispose();
 
     // Keeps the heads at the end of the buffer aligned.
-    private static int RoundUp(int bytes) => checked(bytes + sizeof(long) - 1) & -sizeof(long);
+    private static int AlignTo8Bytes(int bytes) => checked(bytes + sizeof(long) - 1) & -sizeof(long);
 }

@@ -15,7 +15,7 @@ internal sealed class SpillRangeReader(SpillFile file, long fileOffset, long end
     public ReadOnlySpan<byte> Read(int count)
     {
         if (count > _buffer.Length)
-            return ReadLarge(count);
+            return ReadIntoSharedBuffer(count);
         if (_bufferEnd - _bufferStart < count)
             FillBuffer();
         _bufferStart += count;
@@ -23,7 +23,7 @@ internal sealed class SpillRangeReader(SpillFile file, long fileOffset, long end
     }
 
     // Long records use the file's shared buffer. Otherwise each of thousands of readers would keep a buffer for its longest record.
-    private ReadOnlySpan<byte> ReadLarge(int count)
+    private ReadOnlySpan<byte> ReadIntoSharedBuffer(int count)
     {
         long offset = fileOffset - (_bufferEnd - _bufferStart);
         (fileOffset, _bufferStart, _bufferEnd) = (offset + count, 0, 0);

@@ -22,9 +22,9 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     private readonly SpillFile _file;
     private readonly int _runBytes;
     private readonly List<SortRunBuffer> _memoryRuns = [];
-    private readonly List<(long Heads, long Records, long End, int Count)> _fileRuns = [];
+    private readonly List<(long Heads, long Records, long End, int Count)> _spilledRuns = [];
     private SortRunBuffer _currentRun;
-    private SortRunBuffer? _spareRun;
+    private SortRunBuffer? _spareRunBuffer;
     private Task _sortTask = Task.CompletedTask;
 
     /// <summary>Creates an empty sorter.</summary>
@@ -52,7 +52,7 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
             throw new ArgumentException("The database key does not encode a valid revision.", nameof(key));
         if (_currentRun.TryAdd(revision, checked((int)subRevision), isDeletion, value))
             return;
-        FinishRun();
+        StartSortingCurrentRun();
         _currentRun.TryAdd(revision, (int)subRevision, isDeletion, value);
     }
 
@@ -60,8 +60,8 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     public void Complete()
     {
         _sortTask.GetAwaiter().GetResult();
-        _spareRun?.Dispose();
-        _spareRun = null;
+        _spareRunBuffer?.Dispose();
+        _spareRunBuffer = null;
         _currentRun.Sort();
     }
 
@@ -71,15 +71,15 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     {
         ArgumentNullException.ThrowIfNull(writer);
         Span<byte> key = stackalloc byte[EtcdDatabase.RevisionKeyBytesMax];
-        PriorityQueue<SortRunCursor, VersionSortKey> runs = OpenRuns(writer.IsMeasuring);
+        PriorityQueue<SortRunCursor, VersionSortKey> runs = OpenRuns(writer.IsSizeMeasuringPass);
         (long Revision, int SubRevision)? lastPosition = null;
         while (runs.TryPeek(out SortRunCursor? run, out VersionSortKey sortKey))
         {
             if ((sortKey.Revision, sortKey.SubRevision) != lastPosition)
             {
                 int length = EtcdDatabase.WritePlace(key, sortKey.Revision, sortKey.SubRevision, sortKey.IsDeletion);
-                if (writer.IsMeasuring)
-                    writer.AddLengthOnly(key[..length], sortKey.RecordLength);
+                if (writer.IsSizeMeasuringPass)
+                    writer.AddEntryByValueLength(key[..length], sortKey.RecordLength);
                 else
                     writer.Add(key[..length], run.ReadRecord());
                 lastPosition = (sortKey.Revision, sortKey.SubRevision);
@@ -98,7 +98,7 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
         Task.WaitAny(_sortTask);
         _file.Dispose();
         _currentRun.Dispose();
-        _spareRun?.Dispose();
+        _spareRunBuffer?.Dispose();
         foreach (SortRunBuffer run in _memoryRuns)
         {
             _memoryBudget.Release(run.CapacityBytes);
@@ -109,12 +109,12 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
 
     private PriorityQueue<SortRunCursor, VersionSortKey> OpenRuns(bool isMeasuring)
     {
-        int readAheadBytes = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _runBytes / 2) / Math.Max(1, _fileRuns.Count), ReadAheadBytesMax);
+        int readAheadBytes = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _runBytes / 2) / Math.Max(1, _spilledRuns.Count), ReadAheadBytesMax);
         IEnumerable<SortRunCursor> runs =
         [
             new MemorySortRunCursor(_currentRun),
             .. _memoryRuns.Select(run => new MemorySortRunCursor(run)),
-            .. _fileRuns.Select(run => new FileSortRunCursor(
+            .. _spilledRuns.Select(run => new FileSortRunCursor(
                 new SpillRangeReader(_file, run.Heads, run.Records, Math.Min(readAheadBytes / 4, KeyReadAheadBytesMax)),
                 isMeasuring ? null : new SpillRangeReader(_file, run.Records, run.End, readAheadBytes),
                 run.Count)),
@@ -123,11 +123,11 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     }
 
     // Sorts the run on a new thread, because a new thread inherits the caller's priority, which a thread pool thread would not.
-    private void FinishRun()
+    private void StartSortingCurrentRun()
     {
         _sortTask.GetAwaiter().GetResult();
         SortRunBuffer fullRun = _currentRun;
-        (_currentRun, _spareRun) = (_spareRun ?? new SortRunBuffer(_runBytes), null);
+        (_currentRun, _spareRunBuffer) = (_spareRunBuffer ?? new SortRunBuffer(_runBytes), null);
         _sortTask = Task.Factory.StartNew(() => Sort(fullRun), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
@@ -137,13 +137,13 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
         if (_memoryBudget.TryReserve(run.CapacityBytes))
         {
             _memoryRuns.Add(run);
-            _spareRun = new SortRunBuffer(_runBytes);
-            _spareRun.Prefault();
+            _spareRunBuffer = new SortRunBuffer(_runBytes);
+            _spareRunBuffer.Prefault();
             return;
         }
-        _spareRun = run;
+        _spareRunBuffer = run;
         (long keysOffset, long recordsOffset, long end) = _file.Append(run);
-        _fileRuns.Add((keysOffset, recordsOffset, end, run.Count));
+        _spilledRuns.Add((keysOffset, recordsOffset, end, run.VersionCount));
         run.Clear();
     }
 }

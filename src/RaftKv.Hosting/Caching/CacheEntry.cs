@@ -5,16 +5,17 @@ using RaftKv.Leases;
 namespace RaftKv.Hosting.Caching;
 
 /// <summary>A cached value as it is stored. docs/format.md describes the bytes.</summary>
-/// <param name="ExpiresAt">The absolute expiration in milliseconds since 1970; 0 for none.</param>
+/// <param name="ExpiresAtUnixMillis">The absolute expiration in milliseconds since 1970; 0 for none.</param>
 /// <param name="SlidingExpiration">The sliding expiration; zero for none. It is stored in whole seconds.</param>
-/// <param name="LastUseBound">An upper bound for the time of the last use, in seconds since 1970. 0 if unknown.</param>
+/// <param name="LastUseBoundUnixSeconds">An upper bound for the time of the last use, in seconds since 1970. 0 if unknown.</param>
 /// <param name="Value">The value.</param>
-internal readonly record struct CacheEntry(long ExpiresAt, TimeSpan SlidingExpiration, long LastUseBound, ReadOnlyMemory<byte> Value)
+internal readonly record struct CacheEntry(
+    long ExpiresAtUnixMillis, TimeSpan SlidingExpiration, long LastUseBoundUnixSeconds, ReadOnlyMemory<byte> Value)
 {
     private const int HeaderBytes = 17;
 
     // An entry in constant use is rewritten this many times in each sliding period.
-    private const int TouchesPerPeriod = 10;
+    private const int TouchesPerSlidingPeriod = 10;
 
     /// <summary>The sliding expiration, rounded up.</summary>
     public long SlidingSeconds => (long)Math.Ceiling(SlidingExpiration.TotalSeconds);
@@ -43,7 +44,7 @@ internal readonly record struct CacheEntry(long ExpiresAt, TimeSpan SlidingExpir
     /// <summary>Returns null if the bytes are not a cache entry.</summary>
     public static CacheEntry? Decode(ReadOnlyMemory<byte> storedBytes)
     {
-        if (storedBytes.Length < HeaderBytes || !storedBytes.Span.StartsWith(CachePrefixTracker.EntryMarker.Span))
+        if (storedBytes.Length < HeaderBytes || !storedBytes.Span.StartsWith(DeclaredCachePrefixTracker.CacheEntryFirstByte.Span))
             return null;
         long expiresAt = BinaryPrimitives.ReadInt64LittleEndian(storedBytes.Span[1..]);
         long slidingField = BinaryPrimitives.ReadInt64LittleEndian(storedBytes.Span[9..]);
@@ -57,24 +58,26 @@ internal readonly record struct CacheEntry(long ExpiresAt, TimeSpan SlidingExpir
     public byte[] Encode()
     {
         byte[] storedBytes = new byte[HeaderBytes + Value.Length];
-        CachePrefixTracker.EntryMarker.CopyTo(storedBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(1), ExpiresAt);
-        // The field also holds LastUseBound. Release 0.1.0 only checks it for zero, so replicas of both releases can share entries.
-        long slidingField = LastUseBound == 0 ? (long)SlidingExpiration.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | LastUseBound;
+        DeclaredCachePrefixTracker.CacheEntryFirstByte.CopyTo(storedBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(1), ExpiresAtUnixMillis);
+        // The field also holds LastUseBoundUnixSeconds. Release 0.1.0 only checks it for zero, so replicas of both releases can share entries.
+        long slidingField = LastUseBoundUnixSeconds == 0
+            ? (long)SlidingExpiration.TotalMilliseconds
+            : long.MinValue | (SlidingSeconds << 32) | LastUseBoundUnixSeconds;
         BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(9), slidingField);
         Value.CopyTo(storedBytes.AsMemory(HeaderBytes));
         return storedBytes;
     }
 
-    public bool HasExpired(DateTimeOffset now) => (ExpiresAt != 0 && ExpiresAt <= now.ToUnixTimeMilliseconds())
-        || (LastUseBound != 0 && LastUseBound + SlidingSeconds <= now.ToUnixTimeSeconds());
+    public bool HasExpired(DateTimeOffset now) => (ExpiresAtUnixMillis != 0 && ExpiresAtUnixMillis <= now.ToUnixTimeMilliseconds())
+        || (LastUseBoundUnixSeconds != 0 && LastUseBoundUnixSeconds + SlidingSeconds <= now.ToUnixTimeSeconds());
 
-    /// <summary>Whether <see cref="LastUseBound"/> must be moved forward for a use at this time.</summary>
-    public bool NeedsTouch(DateTimeOffset now) => TracksLastUse && LastUseBound <= now.ToUnixTimeSeconds();
+    /// <summary>Whether <see cref="LastUseBoundUnixSeconds"/> must be moved forward for a use at this time.</summary>
+    public bool NeedsTouch(DateTimeOffset now) => TracksLastUse && LastUseBoundUnixSeconds <= now.ToUnixTimeSeconds();
 
     /// <summary>Records a use. The time is set ahead, so that the next uses need no write and the entry never expires early.</summary>
     public CacheEntry Touch(DateTimeOffset now) => TracksLastUse
-        && (now + (SlidingExpiration / TouchesPerPeriod)).ToUnixTimeSeconds() + 1 is var lastUseBound
-        ? this with { LastUseBound = lastUseBound is > 0 and <= uint.MaxValue ? lastUseBound : 0 }
+        && (now + (SlidingExpiration / TouchesPerSlidingPeriod)).ToUnixTimeSeconds() + 1 is var lastUseBound
+        ? this with { LastUseBoundUnixSeconds = lastUseBound is > 0 and <= uint.MaxValue ? lastUseBound : 0 }
         : this;
 }

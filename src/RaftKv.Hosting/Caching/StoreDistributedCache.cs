@@ -13,7 +13,7 @@ namespace RaftKv.Hosting.Caching;
 /// </summary>
 internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
-    private readonly SharedLeasePool _leasePool = new(store.Leases, time) { RoundingStepDivisor = 16 };
+    private readonly SharedLeasePool _leasePool = new(store.Leases, time) { TtlRoundingStepDivisor = 16 };
     private readonly byte[] _prefix = Encoding.UTF8.GetBytes(prefix);
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
@@ -91,10 +91,10 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         if (entry.SlidingExpiration == TimeSpan.Zero)
         {
             // Reads enforce the exact expiration, so round the lease up to a power of two. Entries with different lifetimes can then share a lease.
-            TimeSpan remainingTime = DateTimeOffset.FromUnixTimeMilliseconds(entry.ExpiresAt) - time.GetUtcNow();
+            TimeSpan remainingTime = DateTimeOffset.FromUnixTimeMilliseconds(entry.ExpiresAtUnixMillis) - time.GetUtcNow();
             TimeSpan roundedTtl = TimeSpan.FromSeconds(
                 (long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(remainingTime.TotalSeconds))));
-            return entry.ExpiresAt == 0 || roundedTtl > ILeases.TimeToLiveMax
+            return entry.ExpiresAtUnixMillis == 0 || roundedTtl > ILeases.TimeToLiveMax
                 ? 0
                 : await _leasePool.AssignLeaseAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(storeKey), roundedTtl), needsNewLease, token).InPlace();
         }

@@ -10,19 +10,19 @@ internal sealed class JobHealthCheck(JobScheduler scheduler, bool isSuspended = 
     {
         if (isSuspended)
             return Task.FromResult(new HealthCheckResult(context.Registration.FailureStatus, "SuspendBackgroundWork is set on this replica."));
-        JobSnapshot? snapshot = scheduler.Snapshot;
+        JobKeysSnapshot? snapshot = scheduler.Snapshot;
         JobState? state = snapshot?.State;
         DateTimeOffset now = scheduler.Clock.GetUtcNow();
-        JobStatus? status = state is null ? null : snapshot!.ToStatus(scheduler.Job.ScheduleOf(state), now);
+        JobStatus? status = state is null ? null : snapshot!.ToStatus(scheduler.Job.EffectiveSchedule(state), now);
         DateTimeOffset? nextRun = status?.NextRun;
-        string? problem = scheduler.Problem ?? status switch
+        string? problem = scheduler.UnavailableReason ?? status switch
         {
             { IsHung: true, Run: { } run } =>
                 $"The run for {status.Pending:O} on {run.Replica ?? "another replica"} has not returned. If it hangs, cancel it to start it again.",
             { Failures: > 0 } => $"The run for {status.Pending:O} has failed, and is retried.",
             { IsOverdue: true, Pending: not null } => $"The job is overdue, because the run for {status.Pending:O} is not completed.",
             { IsOverdue: true } => "The job is overdue by this replica's clock. Check the replicas' clocks.",
-            not null when state!.IsAheadOf(now) => "This replica's clock is behind the job's progress. Check the replicas' clocks.",
+            not null when state!.IsCursorFarAheadOf(now) => "This replica's clock is behind the job's progress. Check the replicas' clocks.",
             _ => null,
         };
         Dictionary<string, object> data = [];

@@ -20,10 +20,10 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     private readonly CancellationTokenSource _closedSource = new();
 
     // Connections queue here while the store is not open. When the queue is full, the oldest is closed, because its sender has long timed out.
-    private readonly Channel<MemberConnection> _backlog = Channel.CreateBounded<MemberConnection>(
+    private readonly Channel<MemberConnection> _acceptBacklog = Channel.CreateBounded<MemberConnection>(
         new BoundedChannelOptions(BacklogMax) { FullMode = BoundedChannelFullMode.DropOldest }, static dropped => dropped.Stream.Dispose());
 
-    private HttpDialer? _dialer;
+    private HttpTunnelDialer? _dialer;
 
     public string ClusterId => options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
 
@@ -38,12 +38,12 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     {
         // Wait until this application listens. Responses arrive on connections that the other members dial, so sending earlier is useless.
         IPEndPoint[] listeners = await getBoundAddresses(cancellationToken).ConfigureAwait(false);
-        _dialer ??= new HttpDialer(ClusterId);
+        _dialer ??= new HttpTunnelDialer(ClusterId);
         (Stream stream, IPAddress localAddress) = await _dialer.DialAsync(address, accepted, cancellationToken).ConfigureAwait(false);
         return new MemberConnection(stream) { OwnAddress = listeners is [] ? null : ChooseAdvertisedAddress(listeners, address, localAddress) };
     }
 
-    public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _backlog.Reader.ReadAsync(cancellationToken);
+    public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _acceptBacklog.Reader.ReadAsync(cancellationToken);
 
     /// <summary>Hands a request's stream to the member. Completes when the member has released the stream.</summary>
     public async Task ServeAsync(Stream stream, EndPoint? remoteEndPoint, EndPoint? localEndPoint)
@@ -51,7 +51,7 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
         TaskCompletionSource connectionReleased = new(TaskCreationOptions.RunContinuationsAsynchronously);
         HttpTunnel tunnel = new(stream, connectionReleased.SetResult);
         using CancellationTokenRegistration closeRegistration = _closedSource.Token.Register(tunnel.Dispose);
-        _backlog.Writer.TryWrite(new MemberConnection(tunnel) { RemoteAddress = remoteEndPoint, OwnAddress = localEndPoint });
+        _acceptBacklog.Writer.TryWrite(new MemberConnection(tunnel) { RemoteAddress = remoteEndPoint, OwnAddress = localEndPoint });
         await connectionReleased.Task.ConfigureAwait(false);
     }
 
@@ -61,7 +61,8 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     // Chooses the address to advertise. The OS picks a connection's local address, and the server may not be listening on that one.
     private IPEndPoint ChooseAdvertisedAddress(IPEndPoint[] listeners, EndPoint dialedAddress, IPAddress localAddress)
     {
-        IPEndPoint localEndPoint = ToEndPoint(localAddress, ChoosePort([.. listeners.Select(static listener => listener.Port)], dialedAddress));
+        IPEndPoint localEndPoint = ToEndPoint(
+            localAddress, ChooseAdvertisedPort([.. listeners.Select(static listener => listener.Port)], dialedAddress));
         IPEndPoint[] listenersOnPort = [.. listeners.Where(listener => listener.Port == localEndPoint.Port)];
         return listenersOnPort.Any(
             listener => listener.Equals(localEndPoint) || listener.Address.Equals(IPAddress.Any) || listener.Address.Equals(IPAddress.IPv6Any))
@@ -71,7 +72,7 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     }
 
     // If the application has several ports, prefers the one that is listed in Peers, and then the one that was dialed.
-    private int ChoosePort(int[] ports, EndPoint dialedAddress) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
+    private int ChooseAdvertisedPort(int[] ports, EndPoint dialedAddress) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
         .Select(static entry => MemberEndPoint.TryParse(entry, out EndPoint? listedAddress) ? listedAddress : null).Append(dialedAddress)
         .Select(static address => (address as IPEndPoint)?.Port ?? (address as DnsEndPoint)?.Port ?? 0)
         .FirstOrDefault(ports.Contains, ports[0]);

@@ -18,9 +18,9 @@ internal sealed class HttpPortLifetimeService(KeyValueStore store, RaftKvOptions
         IServer server = services.GetService<IServer>()
             ?? throw new InvalidOperationException("UseHttpPort requires a web application, but this application has no server. "
                 + "Remove the call to use a separate TCP port.");
-        _closesStoreBeforeServer = server is not DeferredStopServer;
-        PeerUpgradeMiddleware peerMiddleware = services.GetRequiredService<PeerUpgradeMiddleware>();
-        peerMiddleware.Add(connectionProvider, store);
+        _closesStoreBeforeServer = server is not DeferredStopKestrelWrapper;
+        PeerHttpUpgradeMiddleware peerMiddleware = services.GetRequiredService<PeerHttpUpgradeMiddleware>();
+        peerMiddleware.RegisterStore(connectionProvider, store);
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(peerMiddleware.MarkListening);
         _ = store.Completion.ContinueWith(
             _ => connectionProvider.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
@@ -29,8 +29,8 @@ internal sealed class HttpPortLifetimeService(KeyValueStore store, RaftKvOptions
 
     /// <inheritdoc/>
     /// <remarks>
-    /// If the server is not a <see cref="DeferredStopServer"/>, for example because it was set after <c>UseHttpPort</c>, the store closes first.
-    /// Otherwise the server's stop would wait for the members' connections, and then leave none for the leadership handover.
+    /// If the server is not a <see cref="DeferredStopKestrelWrapper"/>, for example because it was set after <c>UseHttpPort</c>, the store closes
+    /// first. Otherwise the server's stop would wait for the members' connections, and then leave none for the leadership handover.
     /// </remarks>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {

@@ -36,7 +36,7 @@ internal sealed class HttpRequestDrainer
     }
 
     /// <summary>Aborts the requests that are still in flight.</summary>
-    public void Abort() => _abortSource.Cancel();
+    public void AbortInFlightRequests() => _abortSource.Cancel();
 
     public async Task ServeAsync(HttpContext context, RequestDelegate application)
     {

@@ -7,7 +7,7 @@ namespace RaftKv.Hosting.Jobs;
 internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
 {
     private const int ListedKeysMax = 5000;
-    private const int AttemptsMax = 10;
+    private const int ChangeAttemptsMax = 10;
 
     /// <summary>Lists the jobs from one member's copy, which works without a leader.</summary>
     public async Task<JobList> ListAsync(Func<KeyValue, bool>? isVisible, CancellationToken cancellationToken)
@@ -18,8 +18,8 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
         DateTimeOffset now = clock.GetUtcNow();
         IEnumerable<JobStatus> jobs = rangeResult.Items.Where(pair => isVisible?.Invoke(pair) ?? true)
             .GroupBy(static pair => pair.KeyText[JobKeys.RootPrefix.Length..].Split('/')[0])
-            .Select(pairs => new JobSnapshot(new JobKeys(pairs.Key), [.. pairs], rangeResult.Revision))
-            .Where(static job => job.StateRevision != 0).Select(job => job.ToStatus(job.FindSchedule(), now));
+            .Select(pairs => new JobKeysSnapshot(new JobKeys(pairs.Key), [.. pairs], rangeResult.Revision))
+            .Where(static job => job.StateModRevision != 0).Select(job => job.ToStatus(job.FindSchedule(), now));
         return new JobList([.. jobs], rangeResult.More);
     }
 
@@ -28,103 +28,109 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
 
     /// <summary>Ends a pause. Its due times count as missed.</summary>
     public Task<JobOperationResult> ResumeAsync(string name, CancellationToken cancellationToken) => ChangeAsync(
-        name, job => Accept(Transaction.Always(Operation.Delete(job.Keys.PausedKey)), $"The job '{name}' is resumed."), cancellationToken);
+        name, job => CreateAcceptedPlan(Transaction.Always(Operation.Delete(job.Keys.PausedKey)), $"The job '{name}' is resumed."),
+        cancellationToken);
 
     /// <summary>Requests one extra run. If a failed run is waiting for its retry, starts that retry instead.</summary>
-    public Task<JobOperationResult> RunNowAsync(string name, CancellationToken cancellationToken) => ChangeAsync(name, PlanRun, cancellationToken);
+    public Task<JobOperationResult> RunNowAsync(string name, CancellationToken cancellationToken) =>
+        ChangeAsync(name, PlanExtraRun, cancellationToken);
 
     /// <summary>Cancels the attempt in progress, which can then no longer commit. The same due time starts again.</summary>
     /// <param name="name">The job's name.</param>
     /// <param name="fencingToken">The attempt that the operator has seen, or null for the current one.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<JobOperationResult> CancelRunAsync(string name, long? fencingToken, CancellationToken cancellationToken) =>
-        ChangeAsync(name, job => PlanCancel(job, fencingToken ??= job.StateRevision), cancellationToken);
+        ChangeAsync(name, job => PlanCancel(job, fencingToken ??= job.StateModRevision), cancellationToken);
 
     /// <summary>Deletes a job that no replica has registered.</summary>
     public Task<JobOperationResult> RemoveAsync(string name, CancellationToken cancellationToken) =>
         ChangeAsync(name, PlanRemoval, cancellationToken);
 
-    private static ChangePlan PlanPause(JobSnapshot job) => Accept(
+    private static JobChangePlan PlanPause(JobKeysSnapshot job) => CreateAcceptedPlan(
         Transaction.Always(Operation.Put(job.Keys.PausedKey, "")),
         $"The job '{job.Keys.Name}' is paused.{(job.IsRunning ? " The run in progress continues unless you cancel it." : "")}",
         job.LegacyReplicaCount == 0 ? null : $"{DescribeLegacyReplicas(job)} An old replica will ignore the pause, and may run the job.");
 
-    private ChangePlan PlanRun(JobSnapshot job)
+    private JobChangePlan PlanExtraRun(JobKeysSnapshot job)
     {
         string name = job.Keys.Name;
         if (job.ReplicaRegistrations.Length == 0)
-            return Refuse($"No replica has the job '{name}', so it cannot run. Start a replica that registers it.");
+            return CreateRefusedPlan($"No replica has the job '{name}', so it cannot run. Start a replica that registers it.");
         if (job.State is not { } state)
-            return Refuse(job.Problem ?? $"The job '{name}' is still starting. Try again.");
+            return CreateRefusedPlan(job.UnreadableStateReason ?? $"The job '{name}' is still starting. Try again.");
         if (job.IsPaused)
-            return Refuse($"The job '{name}' is paused. Resume it first.");
+            return CreateRefusedPlan($"The job '{name}' is paused. Resume it first.");
         if (job.RunsOnLegacyReplica)
-            return Refuse($"An old replica, with RaftKv 0.3, runs the job '{name}', and would ignore the request. Upgrade that replica first.");
+            return CreateRefusedPlan(
+                $"An old replica, with RaftKv 0.3, runs the job '{name}', and would ignore the request. Upgrade that replica first.");
         string? warning = job.LegacyReplicaCount == 0
             ? null
             : $"{DescribeLegacyReplicas(job)} If an old replica takes over, it will ignore the request.";
         if (state.NextRetry is not null)
-            return Accept(ReplaceState(job, state.WithRetry(null)), $"The failed run of the job '{name}' is retried now.", warning);
+            return CreateAcceptedPlan(ReplaceState(job, state.WithRetryTime(null)), $"The failed run of the job '{name}' is retried now.", warning);
         if (job.TriggerDueTime is not null)
-            return Accept(null, $"An extra run of the job '{name}' is already requested.", warning);
-        return Accept(
-            Transaction.When(Compare.ModRevision(job.Keys.TriggerKey).Equal(0), Compare.ModRevision(job.Keys.StateKey).Equal(job.StateRevision))
-                .Then(Operation.Put(job.Keys.TriggerKey, JobKeys.FormatTime(ChooseDueTime(state, job.FindSchedule())))),
+            return CreateAcceptedPlan(null, $"An extra run of the job '{name}' is already requested.", warning);
+        return CreateAcceptedPlan(
+            Transaction.When(
+                Compare.ModRevision(job.Keys.ManualTriggerKey).Equal(0), Compare.ModRevision(job.Keys.StateKey).Equal(job.StateModRevision))
+                .Then(Operation.Put(job.Keys.ManualTriggerKey, JobKeys.FormatTime(ChooseUniqueDueTime(state, job.FindSchedule())))),
             $"The job '{name}' runs {(state.Unfinished is null ? "now" : "after the run in progress")}.", warning);
     }
 
     // Jobs use the due time as an idempotency key, so an extra run needs one of its own, even if the clock is coarse or stands still.
-    private DateTimeOffset ChooseDueTime(JobState state, JobSchedule? schedule)
+    private DateTimeOffset ChooseUniqueDueTime(JobState state, JobSchedule? schedule)
     {
         DateTimeOffset dueTime = clock.GetUtcNow();
-        if (state.LastRun?.DueTime is { } lastDueTime && lastDueTime >= dueTime && lastDueTime - dueTime < JobState.ClockTolerance)
+        if (state.LastRun?.DueTime is { } lastDueTime && lastDueTime >= dueTime && lastDueTime - dueTime < JobState.ClockSkewTolerance)
             dueTime = lastDueTime.AddMilliseconds(1);
         return schedule?.NextDueTime(dueTime.AddTicks(-1)) == dueTime ? dueTime.AddMilliseconds(1) : dueTime;
     }
 
-    private static ChangePlan PlanCancel(JobSnapshot job, long fencingToken)
+    private static JobChangePlan PlanCancel(JobKeysSnapshot job, long fencingToken)
     {
         if (!job.IsRunning)
-            return Refuse(job.Problem ?? $"The job '{job.Keys.Name}' has no run in progress.");
-        if (job.StateRevision != fencingToken)
-            return Refuse($"That run of the job '{job.Keys.Name}' has already ended, and another one is in progress.");
+            return CreateRefusedPlan(job.UnreadableStateReason ?? $"The job '{job.Keys.Name}' has no run in progress.");
+        if (job.StateModRevision != fencingToken)
+            return CreateRefusedPlan($"That run of the job '{job.Keys.Name}' has already ended, and another one is in progress.");
         Transaction fencingWrite = ReplaceState(job, job.State! with { Attempt = null });
         string message = $"The run of the job '{job.Keys.Name}' is canceled. It starts again{(job.IsPaused ? " when you resume the job" : "")}.";
         if (!job.RunsOnLegacyReplica)
-            return Accept(fencingWrite, message);
+            return CreateAcceptedPlan(fencingWrite, message);
         // Release 0.3 cancels its token only when it loses its registration.
-        return Accept(
+        return CreateAcceptedPlan(
             fencingWrite.Then(Operation.Delete(KeyRange.Single(job.ReplicaRegistrations[0].Key))), message,
             "An old replica, with RaftKv 0.3, has the run. The next attempt may start before that replica notices. "
             + "If the run ignores its cancellation token, that replica does not run the job again until you restart it.");
     }
 
-    private static ChangePlan PlanRemoval(JobSnapshot job) => job.ReplicaRegistrations.Length > 0
-        ? Refuse($"A replica still has the job '{job.Keys.Name}', and would create it again. Remove the call to AddJob first, or pause the job.")
-        : Accept(
+    private static JobChangePlan PlanRemoval(JobKeysSnapshot job) => job.ReplicaRegistrations.Length > 0
+        ? CreateRefusedPlan(
+            $"A replica still has the job '{job.Keys.Name}', and would create it again. Remove the call to AddJob first, or pause the job.")
+        : CreateAcceptedPlan(
             Transaction.When(Compare.ModRevision(job.Keys.AllKeys).Less(job.Revision + 1)).Then(Operation.Delete(job.Keys.AllKeys)),
             $"The job '{job.Keys.Name}' is removed.");
 
-    private static string DescribeLegacyReplicas(JobSnapshot job) =>
+    private static string DescribeLegacyReplicas(JobKeysSnapshot job) =>
         $"RaftKv 0.3 runs on {job.LegacyReplicaCount} of the job's {job.ReplicaRegistrations.Length} replicas.";
 
-    private static Transaction ReplaceState(JobSnapshot job, JobState state) =>
-        Transaction.When(Compare.ModRevision(job.Keys.StateKey).Equal(job.StateRevision)).Then(
+    private static Transaction ReplaceState(JobKeysSnapshot job, JobState state) =>
+        Transaction.When(Compare.ModRevision(job.Keys.StateKey).Equal(job.StateModRevision)).Then(
             Operation.Put(job.Keys.StateKey, state.Serialize(), null));
 
-    private static ChangePlan Accept(Transaction? write, string message, string? warning = null) =>
+    private static JobChangePlan CreateAcceptedPlan(Transaction? write, string message, string? warning = null) =>
         new(write, new(JobOperationOutcome.Done, message, warning));
 
-    private static ChangePlan Refuse(string reason) => new(null, new JobOperationResult(JobOperationOutcome.Refused, reason));
+    private static JobChangePlan CreateRefusedPlan(string reason) => new(null, new JobOperationResult(JobOperationOutcome.Refused, reason));
 
-    private async Task<JobOperationResult> ChangeAsync(string name, Func<JobSnapshot, ChangePlan> createPlan, CancellationToken cancellationToken)
+    private async Task<JobOperationResult> ChangeAsync(
+        string name, Func<JobKeysSnapshot, JobChangePlan> createPlan, CancellationToken cancellationToken)
     {
-        for (int attempt = 0; attempt < AttemptsMax; attempt++)
+        for (int attempt = 0; attempt < ChangeAttemptsMax; attempt++)
         {
-            JobSnapshot job = await JobSnapshot.ReadAsync(store, new JobKeys(name), cancellationToken).ConfigureAwait(false);
+            JobKeysSnapshot job = await JobKeysSnapshot.ReadAsync(store, new JobKeys(name), cancellationToken).ConfigureAwait(false);
             if (!job.Exists || name.Contains('/', StringComparison.Ordinal))
                 return new JobOperationResult(JobOperationOutcome.NotFound, $"There is no job named '{name}'.");
-            ChangePlan plan = createPlan(job);
+            JobChangePlan plan = createPlan(job);
             if (plan.Write is null || await store.TryCommitAsync(plan.Write, cancellationToken).ConfigureAwait(false) is null or { Succeeded: true })
                 return plan.Result;
         }
@@ -132,5 +138,5 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
             JobOperationOutcome.Refused, $"The job '{name}' kept changing during the operation, so nothing was done. Try again.");
     }
 
-    private sealed record ChangePlan(Transaction? Write, JobOperationResult Result);
+    private sealed record JobChangePlan(Transaction? Write, JobOperationResult Result);
 }

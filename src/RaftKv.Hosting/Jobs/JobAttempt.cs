@@ -24,11 +24,11 @@ internal sealed class JobAttempt(string jobName, JobRun run)
     {
         Activity? previousActivity = Activity.Current;
         Activity.Current = null;
-        _span = NodeActivities.Source.StartActivity($"job {jobName}")?.SetTag("raftkv.job.name", jobName)
+        _span = NodeRequestTracer.Source.StartActivity($"job {jobName}")?.SetTag("raftkv.job.name", jobName)
             .SetTag("raftkv.job.due_time", JobKeys.FormatTime(run.DueTime)).SetTag("raftkv.job.fencing_token", run.FencingToken);
         ExecutionContext? context = ExecutionContext.Capture();
         Activity.Current = previousActivity;
-        scheduler.Post(() => _ = CallAsync(work, context));
+        scheduler.Post(() => _ = InvokeJobAsync(work, context));
     }
 
     /// <summary>Cancels the token immediately. Its callbacks run on the thread pool.</summary>
@@ -39,11 +39,11 @@ internal sealed class JobAttempt(string jobName, JobRun run)
 
     public void End()
     {
-        run.SealWrites();
+        run.SealCompletionWrites();
         _span?.Dispose();
     }
 
-    private async Task CallAsync(Func<JobRun, CancellationToken, Task> work, ExecutionContext? context)
+    private async Task InvokeJobAsync(Func<JobRun, CancellationToken, Task> work, ExecutionContext? context)
     {
         if (context is not null)
             ExecutionContext.Restore(context);

@@ -20,25 +20,25 @@ internal sealed class JobAttemptSupervisor(
     private static readonly TimeSpan LeaseLostGracePeriod = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
+    private readonly TimeProvider _storeClock = UnderlyingStoreAccessor.TimeProviderOf(store);
 
     /// <summary>Returns if the job's code has returned, and otherwise throws the reason why it has not.</summary>
     /// <param name="attempt">The attempt.</param>
     /// <param name="lease">The lease of this replica's registration.</param>
     /// <param name="onSnapshot">Receives the job's keys when they change during the attempt.</param>
     /// <param name="stopping">Canceled when the application stops.</param>
-    public async Task RunAsync(JobAttempt attempt, HeldLease lease, Action<JobSnapshot> onSnapshot, CancellationToken stopping)
+    public async Task RunAsync(JobAttempt attempt, HeldLease lease, Action<JobKeysSnapshot> onSnapshot, CancellationToken stopping)
     {
         using CancellationTokenSource supervisionEnded = new();
         TaskCompletionSource leaseLost = new();
-        using CancellationTokenRegistration leaseEndedRegistration = lease.EndedToken.Register(() =>
+        using CancellationTokenRegistration leaseEndedRegistration = lease.InternalLostToken.Register(() =>
         {
             attempt.Cancel();
             leaseLost.SetResult();
         });
         Task timeoutTask = Task.Delay(job.Timeout ?? Timeout.InfiniteTimeSpan, clock, supervisionEnded.Token);
         Task fencedTask = WaitUntilFencedAsync(attempt.Run.FencingToken, onSnapshot, supervisionEnded.Token);
-        attempt.Start(work, Scheduler.Of(_storeClock));
+        attempt.Start(work, Scheduler.FromTimeProvider(_storeClock));
         Task completedTask = await Task.WhenAny(attempt.Completion, leaseLost.Task, timeoutTask, fencedTask).ConfigureAwait(false);
         supervisionEnded.Cancel();
         if (completedTask != attempt.Completion)
@@ -66,7 +66,7 @@ internal sealed class JobAttemptSupervisor(
     }
 
     // Returns when someone else has written or deleted the state, so that the attempt can no longer commit.
-    private async Task WaitUntilFencedAsync(long fencingToken, Action<JobSnapshot> onSnapshot, CancellationToken cancellationToken)
+    private async Task WaitUntilFencedAsync(long fencingToken, Action<JobKeysSnapshot> onSnapshot, CancellationToken cancellationToken)
     {
         for (long seenRevision = fencingToken; !cancellationToken.IsCancellationRequested;)
         {
@@ -74,9 +74,9 @@ internal sealed class JobAttemptSupervisor(
             {
                 await KeyChangeWaiter.WaitForChangeAsync(
                     store, job.Keys.AllKeys, seenRevision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
-                JobSnapshot snapshot = await JobSnapshot.ReadAsync(store, job.Keys, cancellationToken).ConfigureAwait(false);
+                JobKeysSnapshot snapshot = await JobKeysSnapshot.ReadAsync(store, job.Keys, cancellationToken).ConfigureAwait(false);
                 onSnapshot(snapshot);
-                if (snapshot.StateRevision != fencingToken)
+                if (snapshot.StateModRevision != fencingToken)
                     return;
                 seenRevision = snapshot.Revision;
             }

@@ -6,7 +6,7 @@ internal sealed record JobDefinition(string Name, JobSchedule Schedule, MissedRu
     public JobKeys Keys { get; } = new(Name);
 
     /// <summary>The schedule in effect. It is the stored one, so that replicas of different versions agree on what is due.</summary>
-    public JobSchedule ScheduleOf(JobState state) =>
+    public JobSchedule EffectiveSchedule(JobState state) =>
         state.Schedule != Schedule.Definition && JobSchedule.TryCreate(state.Schedule, out JobSchedule? storedSchedule, out _)
             ? storedSchedule
             : Schedule;

@@ -22,17 +22,17 @@ internal sealed class JobExecutor(
     private readonly JobAttemptSupervisor _supervisor = new(store, job, work, clock, logger);
 
     /// <summary>After a failed attempt, completes when the next one may start.</summary>
-    public Task? BackoffTask { get; private set; }
+    public Task? RetryBackoffTask { get; private set; }
 
     /// <summary>Clears a backoff that has passed or is no longer needed. Returns whether a retry is due.</summary>
     public bool TryEndBackoff(JobState? state)
     {
         if (state?.Unfinished is null)
-            BackoffTask = null;
+            RetryBackoffTask = null;
         bool isRetryRequested = state is { NextRetry: null, Attempt: null };
-        if (BackoffTask is null || !(BackoffTask.IsCompleted || isRetryRequested))
+        if (RetryBackoffTask is null || !(RetryBackoffTask.IsCompleted || isRetryRequested))
             return false;
-        BackoffTask = null;
+        RetryBackoffTask = null;
         return true;
     }
 
@@ -43,23 +43,23 @@ internal sealed class JobExecutor(
     /// <param name="stopping">Canceled when the application stops.</param>
     /// <returns>False if the attempt was interrupted, so that another replica should make the next one.</returns>
     public async Task<bool> RunAsync(
-        JobState startedState, long revision, WaitEntry registration, Action<JobSnapshot> onSnapshot, CancellationToken stopping)
+        JobState startedState, long revision, WaitQueueEntry registration, Action<JobKeysSnapshot> onSnapshot, CancellationToken stopping)
     {
         JobRun run = new(startedState.Unfinished!.Value, revision);
         JobAttempt attempt = new(job.Name, run);
         try
         {
             await _supervisor.RunAsync(attempt, registration.Lease, onSnapshot, stopping).ConfigureAwait(false);
-            Transaction writes = run.SealWrites();
+            Transaction writes = run.SealCompletionWrites();
             if (startedState.Triggered is not null)
-                writes = writes.Then(Operation.Delete(job.Keys.TriggerKey));
-            JobState completedState = startedState.Complete(job.ScheduleOf(startedState), run.DueTime, clock.GetUtcNow());
+                writes = writes.Then(Operation.Delete(job.Keys.ManualTriggerKey));
+            JobState completedState = startedState.WithCompletedRun(job.EffectiveSchedule(startedState), run.DueTime, clock.GetUtcNow());
             if (await CommitAsync(completedState, revision, writes, registration).ConfigureAwait(false))
                 JobLog.Completed(logger, job.Name, run.DueTime);
             else if (await IsStateUnchangedAsync(revision, registration).ConfigureAwait(false))
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
         }
-        catch (OperationCanceledException canceled) when (attempt.IsCanceled || registration.Lease.LostToken.IsCancellationRequested)
+        catch (OperationCanceledException canceled) when (attempt.IsCanceled || registration.Lease.HolderLostToken.IsCancellationRequested)
         {
             attempt.RecordFailure(canceled);
             JobLog.Interrupted(logger, job.Name, run.DueTime);
@@ -80,12 +80,12 @@ internal sealed class JobExecutor(
 
     private JobState BeginRetryBackoff(JobState startedState, DateTimeOffset dueTime, Exception failure)
     {
-        TimeSpan backoff = Node.Threads.Backoff.Delay(TimeSpan.FromSeconds(1), BackoffMax, startedState.Failures + 1L);
+        TimeSpan backoff = Node.Threads.Backoff.DelayAfterFailures(TimeSpan.FromSeconds(1), BackoffMax, startedState.Failures + 1L);
         DateTimeOffset now = clock.GetUtcNow();
-        BackoffTask = Task.Delay(backoff, clock, CancellationToken.None);
+        RetryBackoffTask = Task.Delay(backoff, clock, CancellationToken.None);
         JobLog.Failed(logger, job.Name, dueTime, backoff, failure);
         string error = $"{failure.GetType().Name}: {failure.Message}";
-        return startedState.WithRetry(now + backoff) with
+        return startedState.WithRetryTime(now + backoff) with
         {
             Failures = startedState.Failures + 1,
             Attempt = null,
@@ -93,11 +93,12 @@ internal sealed class JobExecutor(
         };
     }
 
-    private async Task<bool> IsStateUnchangedAsync(long revision, WaitEntry registration) =>
-        (await store.GetAsync(job.Keys.StateKey, cancellationToken: registration.Lease.EndedToken).ConfigureAwait(false))?.ModRevision == revision;
+    private async Task<bool> IsStateUnchangedAsync(long revision, WaitQueueEntry registration) =>
+        (await store.GetAsync(job.Keys.StateKey, cancellationToken: registration.Lease.InternalLostToken)
+            .ConfigureAwait(false))?.ModRevision == revision;
 
     // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
-    private async Task<bool> CommitAsync(JobState newState, long revision, Transaction writes, WaitEntry registration)
+    private async Task<bool> CommitAsync(JobState newState, long revision, Transaction writes, WaitQueueEntry registration)
     {
         Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.StateKey).Equal(revision), .. writes.Compares])
             .Then([Operation.Put(job.Keys.StateKey, newState.Serialize(), null), .. writes.Success]);
@@ -107,10 +108,10 @@ internal sealed class JobExecutor(
             {
                 return await store.TryCommitAsync(commit, CancellationToken.None).ConfigureAwait(false) is null or { Succeeded: true };
             }
-            catch (RaftKvException failure) when (FailureClassifier.IsTransient(store, failure) && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(store, failure) && attempt < CommitAttemptsMax)
             {
-                await Task.Delay(CommitRetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None)
-                    .WaitAsync(registration.Lease.EndedToken)
+                await Task.Delay(CommitRetryInterval, UnderlyingStoreAccessor.TimeProviderOf(store), CancellationToken.None)
+                    .WaitAsync(registration.Lease.InternalLostToken)
                     .ConfigureAwait(false);
             }
         }

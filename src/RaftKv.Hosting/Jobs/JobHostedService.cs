@@ -9,9 +9,9 @@ internal sealed class JobHostedService(JobScheduler scheduler, BackgroundWorkGat
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        await LeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
+        await ShutdownLeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        gate.Allows($"The job {scheduler.Job.Name}") ? scheduler.RunAsync(gate.Stopping, stoppingToken) : Task.CompletedTask;
+        gate.AllowsWork($"The job {scheduler.Job.Name}") ? scheduler.RunAsync(gate.Stopping, stoppingToken) : Task.CompletedTask;
 }

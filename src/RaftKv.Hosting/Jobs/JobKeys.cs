@@ -16,7 +16,7 @@ internal sealed record JobKeys(string Name)
     public string PausedKey => $"{RootPrefix}{Name}/paused";
 
     /// <summary>Holds the due time of an extra run, until that run is completed.</summary>
-    public string TriggerKey => $"{RootPrefix}{Name}/trigger";
+    public string ManualTriggerKey => $"{RootPrefix}{Name}/trigger";
 
     /// <summary>The service name under which the job's replicas register.</summary>
     public string ReplicaServiceName => $"{RootPrefix}{Name}/replicas";
@@ -24,7 +24,7 @@ internal sealed record JobKeys(string Name)
     public static string FormatTime(DateTimeOffset time) => time.ToString("O", CultureInfo.InvariantCulture);
 
     /// <summary>Reads the time that a registration or a trigger begins with.</summary>
-    public static DateTimeOffset? TimeOf(KeyValue? pair) =>
+    public static DateTimeOffset? ParseLeadingTime(KeyValue? pair) =>
         pair is not null && Utf8Parser.TryParse(pair.Value.Span, out DateTimeOffset time, out _, 'O') ? time : null;
 
     /// <summary>Reads the replica's name from its registration. Returns null for a replica of release 0.3.</summary>

@@ -41,7 +41,7 @@ internal sealed class JobSchedule
     public DateTimeOffset? NextDueTime(DateTimeOffset after) => _getNextDueTime(after);
 
     /// <summary>Gives a time the offset of the schedule's time zone.</summary>
-    public DateTimeOffset InZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);
+    public DateTimeOffset ToScheduleTimeZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);
 
     /// <summary>Lists the next three due times, for the log.</summary>
     public string DescribeNextDueTimes(DateTimeOffset after)
@@ -105,7 +105,7 @@ internal sealed class JobSchedule
         CronExpression expression;
         try
         {
-            expression = CronExpression.Parse(cron, syntax.HasSeconds ? CronFormat.IncludeSeconds : CronFormat.Standard);
+            expression = CronExpression.Parse(cron, syntax.HasSecondsField ? CronFormat.IncludeSeconds : CronFormat.Standard);
         }
         catch (Exception invalid) when (invalid is FormatException or ArgumentException or MissingSeedException)
         {
@@ -115,6 +115,6 @@ internal sealed class JobSchedule
         }
         if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, TimeZoneInfo.Utc) is null)
             throw new FormatException($"The cron expression '{cron}' is never due. Check its day and month.");
-        return new ZonedCronSchedule(expression, zone, syntax.IsPeriodic).NextDueTime;
+        return new ZonedCronSchedule(expression, zone, syntax.DescribesFrequency).NextDueTime;
     }
 }

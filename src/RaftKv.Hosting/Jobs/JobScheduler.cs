@@ -22,11 +22,11 @@ internal sealed class JobScheduler(
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
+    private readonly TimeProvider _storeClock = UnderlyingStoreAccessor.TimeProviderOf(store);
     private readonly JobExecutor _executor = new(store, job, work, clock, logger);
     private readonly Lock _lock = new();
-    private volatile JobSnapshot? _snapshot;
-    private volatile string? _problem;
+    private volatile JobKeysSnapshot? _snapshot;
+    private volatile string? _unavailableReason;
 
     // When the host created this scheduler. Set to null once the job has a stored state, so that a job whose state is deleted restarts from the time
     // of the deletion.
@@ -37,12 +37,12 @@ internal sealed class JobScheduler(
     public TimeProvider Clock => clock;
 
     /// <summary>The job's keys as this replica last saw them, or null if it has not read them.</summary>
-    public JobSnapshot? Snapshot => _snapshot;
+    public JobKeysSnapshot? Snapshot => _snapshot;
 
     public JobState? State => _snapshot?.State;
 
     /// <summary>Why this replica cannot take part in the job; null if it can.</summary>
-    public string? Problem => _problem;
+    public string? UnavailableReason => _unavailableReason;
 
     /// <summary>Participates in the job until it is stopped. All failures are retried.</summary>
     /// <param name="draining">After this token is canceled, no attempt starts, and the replica leaves as soon as it is idle.</param>
@@ -56,7 +56,7 @@ internal sealed class JobScheduler(
         {
             try
             {
-                WaitEntry entry = await store.Services.RegisterOnceAsync(
+                WaitQueueEntry entry = await store.Services.RegisterOnceAsync(
                     job.Keys.ReplicaServiceName, EncodeRegistration(clock.GetUtcNow()), drainOrStopSource.Token).ConfigureAwait(false);
                 await RunWhileRegisteredAsync(entry, draining, stopping).ConfigureAwait(false);
             }
@@ -85,7 +85,7 @@ internal sealed class JobScheduler(
     }
 
     // A read that an attempt began may return after the scheduler's next read.
-    private void UpdateSnapshot(JobSnapshot snapshot)
+    private void UpdateSnapshot(JobKeysSnapshot snapshot)
     {
         lock (_lock)
             _snapshot = snapshot.Revision < _snapshot?.Revision ? _snapshot : snapshot;
@@ -93,28 +93,28 @@ internal sealed class JobScheduler(
 
     private void ReportFailure(Exception failure)
     {
-        bool isOutage = FailureClassifier.IsTransient(store, failure);
-        if (isOutage && _problem is null)
+        bool isOutage = TransientFailureClassifier.IsTransient(store, failure);
+        if (isOutage && _unavailableReason is null)
             JobLog.Unavailable(logger, job.Name, failure.Message);
-        else if (!isOutage && _problem != failure.Message)
+        else if (!isOutage && _unavailableReason != failure.Message)
             JobLog.Blocked(logger, job.Name, failure);
-        _problem = failure.Message;
+        _unavailableReason = failure.Message;
     }
 
-    private async Task RunWhileRegisteredAsync(WaitEntry registration, CancellationToken draining, CancellationToken stopping)
+    private async Task RunWhileRegisteredAsync(WaitQueueEntry registration, CancellationToken draining, CancellationToken stopping)
     {
         try
         {
-            registration.StartMonitoring();
+            registration.StartKeyLossMonitor();
             // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
             using CancellationTokenRegistration stopRegistration = stopping.UnsafeRegister(
-                static lease => ((HeldLease)lease!).NotifyEnded(), registration.Lease);
-            JobPlanner planner = new(job, _storeClock);
+                static lease => ((HeldLease)lease!).CancelLostTokens(), registration.Lease);
+            JobStatePlanner planner = new(job, _storeClock);
             bool staysRegistered = true;
             while (staysRegistered && registration.IsHeld && !draining.IsCancellationRequested)
                 staysRegistered = await StepAsync(registration, planner, draining, stopping).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (registration.Lease.EndedToken.IsCancellationRequested)
+        catch (OperationCanceledException) when (registration.Lease.InternalLostToken.IsCancellationRequested)
         {
             // The registration is lost, or the application stops.
         }
@@ -125,17 +125,17 @@ internal sealed class JobScheduler(
     }
 
     // Reads the job's keys, and then acts once or waits. Returns false to register again, behind the other replicas.
-    private async Task<bool> StepAsync(WaitEntry registration, JobPlanner planner, CancellationToken draining, CancellationToken stopping)
+    private async Task<bool> StepAsync(WaitQueueEntry registration, JobStatePlanner planner, CancellationToken draining, CancellationToken stopping)
     {
-        CancellationToken leaseEnded = registration.Lease.EndedToken;
-        JobSnapshot snapshot = await JobSnapshot.ReadAsync(store, job.Keys, leaseEnded).ConfigureAwait(false);
-        _startedAt = snapshot.StateRevision == 0 ? _startedAt : null;
-        if (snapshot.Problem is { } stateProblem)
+        CancellationToken leaseEnded = registration.Lease.InternalLostToken;
+        JobKeysSnapshot snapshot = await JobKeysSnapshot.ReadAsync(store, job.Keys, leaseEnded).ConfigureAwait(false);
+        _startedAt = snapshot.StateModRevision == 0 ? _startedAt : null;
+        if (snapshot.UnreadableStateReason is { } stateProblem)
             throw new InvalidDataException(stateProblem);
         lock (_lock)
             _snapshot = snapshot;
         (JobState? state, KeyValue[] replicas) = (snapshot.State, snapshot.ReplicaRegistrations);
-        if (Array.Find(replicas, pair => pair.CreateRevision == registration.Revision) is not { } ownEntry)
+        if (Array.Find(replicas, pair => pair.CreateRevision == registration.CreateRevision) is not { } ownEntry)
             return false;
         if (_executor.TryEndBackoff(state) && replicas.Length > 1)
             return false;
@@ -144,28 +144,29 @@ internal sealed class JobScheduler(
         if (ownEntry != replicas[0])
         {
             if (state is not null
-                && (JobKeys.TimeOf(ownEntry) is not { } publishedTime || EvaluateClock(state, publishedTime) != EvaluateClock(state, now)))
+                && (JobKeys.ParseLeadingTime(ownEntry) is not { } publishedTime || EvaluateClock(state, publishedTime) != EvaluateClock(state, now)))
             {
                 Operation putClockTime = Operation.Put(ownEntry.Key, EncodeRegistration(now), new PutOptions { Lease = ownEntry.Lease });
                 await store.TransactAsync(Transaction.When(registration.CreateRevisionGuard).Then(putClockTime), leaseEnded).ConfigureAwait(false);
                 return true;
             }
         }
-        else if (_executor.BackoffTask is null
+        else if (_executor.RetryBackoffTask is null
             && planner.DecideNextState(
-                state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), UptimeAt(now), snapshot.TriggerDueTime) is { } nextState
+                state, now, replicas[1..].Select(JobKeys.ParseLeadingTime).OfType<DateTimeOffset>(), UptimeAt(now),
+                snapshot.TriggerDueTime) is { } nextState
             && !(snapshot.IsPaused && nextState.Unfinished is not null))
         {
             nextState = nextState with
             {
-                Attempt = nextState.Unfinished is null ? null : new JobState.AttemptInfo(registration.Revision, now, job.Timeout),
+                Attempt = nextState.Unfinished is null ? null : new JobState.AttemptInfo(registration.CreateRevision, now, job.Timeout),
             };
             if (await TryStoreStateAsync(registration, snapshot, nextState).ConfigureAwait(false) is not { } revision || nextState.Unfinished is null)
                 return true;
             return registration.IsHeld && !draining.IsCancellationRequested
                 && await _executor.RunAsync(nextState, revision, registration, UpdateSnapshot, stopping).ConfigureAwait(false);
         }
-        _problem = null;
+        _unavailableReason = null;
         await WaitForChangeAsync(snapshot, now, planner, leaseEnded, draining).ConfigureAwait(false);
         return true;
     }
@@ -176,17 +177,17 @@ internal sealed class JobScheduler(
         : TimeSpan.Zero;
 
     // Returns the revision of the write, or null if the job has changed since it was read.
-    private async Task<long?> TryStoreStateAsync(WaitEntry registration, JobSnapshot snapshot, JobState nextState)
+    private async Task<long?> TryStoreStateAsync(WaitQueueEntry registration, JobKeysSnapshot snapshot, JobState nextState)
     {
         Compare notPausedCondition = Compare.ModRevision(job.Keys.PausedKey).Less(snapshot.Revision + 1);
         Transaction change = Transaction.When(
-            registration.CreateRevisionGuard, Compare.ModRevision(job.Keys.StateKey).Equal(snapshot.StateRevision), notPausedCondition)
+            registration.CreateRevisionGuard, Compare.ModRevision(job.Keys.StateKey).Equal(snapshot.StateModRevision), notPausedCondition)
             .Then(Operation.Put(job.Keys.StateKey, nextState.Serialize(), null));
-        TransactionResult result = await store.TransactAsync(change, registration.Lease.EndedToken).ConfigureAwait(false);
+        TransactionResult result = await store.TransactAsync(change, registration.Lease.InternalLostToken).ConfigureAwait(false);
         if (!result.Succeeded)
             return null;
-        UpdateSnapshot(snapshot with { State = nextState, StateRevision = result.Revision, Revision = result.Revision });
-        _problem = null;
+        UpdateSnapshot(snapshot with { State = nextState, StateModRevision = result.Revision, Revision = result.Revision });
+        _unavailableReason = null;
         if (nextState.Cursor < snapshot.State?.Cursor)
             JobLog.Rewound(logger, job.Name, snapshot.State.Cursor, nextState.Cursor);
         return result.Revision;
@@ -194,23 +195,25 @@ internal sealed class JobScheduler(
 
     // Reduces a clock reading to the two facts that the planner uses: which due time has passed, and whether the clock is far behind the cursor.
     private (DateTimeOffset? Due, bool IsBehind) EvaluateClock(JobState? state, DateTimeOffset clockTime) =>
-        state is null ? default : (state.FindDueTime(job.ScheduleOf(state), clockTime, MissedRuns.RunOnce), state.IsAheadOf(clockTime));
+        state is null
+            ? default
+            : (state.FindDueTime(job.EffectiveSchedule(state), clockTime, MissedRuns.RunOnce), state.IsCursorFarAheadOf(clockTime));
 
     // Returns when the job's keys or the result of EvaluateClock have changed, or a timeout has passed.
     private async Task WaitForChangeAsync(
-        JobSnapshot snapshot, DateTimeOffset evaluatedAt, JobPlanner planner, CancellationToken leaseEnded, CancellationToken draining)
+        JobKeysSnapshot snapshot, DateTimeOffset evaluatedAt, JobStatePlanner planner, CancellationToken leaseEnded, CancellationToken draining)
     {
         JobState? state = snapshot.State;
         using CancellationTokenSource waitCancellation = CancellationTokenSource.CreateLinkedTokenSource(leaseEnded, draining);
         Task changeTask = KeyChangeWaiter.WaitForChangeAsync(
             store, job.Keys.AllKeys, snapshot.Revision, onlyDeletes: false, waitCancellation.Token).AsTask();
         Task wakeTask = Task.WhenAny(
-            changeTask, _executor.BackoffTask ?? changeTask, planner.WaitsForPeers
+            changeTask, _executor.RetryBackoffTask ?? changeTask, planner.WaitsForPeers
                 ? Task.Delay(RetryInterval, _storeClock, CancellationToken.None)
                 : changeTask);
         try
         {
-            JobSchedule schedule = state is null ? job.Schedule : job.ScheduleOf(state);
+            JobSchedule schedule = state is null ? job.Schedule : job.EffectiveSchedule(state);
             (DateTimeOffset?, bool) evaluation = EvaluateClock(state, evaluatedAt);
             while (!wakeTask.IsCompleted)
             {

@@ -6,10 +6,10 @@ namespace RaftKv.Hosting.Jobs;
 /// <summary>A job's progress, as it is stored (docs/format.md).</summary>
 internal sealed record JobState
 {
-    public const int CurrentVersion = 1;
+    public const int CurrentFormatVersion = 1;
 
     /// <summary>Clocks that differ by less are not considered wrong.</summary>
-    public static readonly TimeSpan ClockTolerance = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan ClockSkewTolerance = TimeSpan.FromMinutes(1);
 
     private const int CompletedRangesMax = 8;
 
@@ -57,7 +57,7 @@ internal sealed record JobState
     {
         try
         {
-            if (JsonSerializer.Deserialize(statePair.Value.Span, JobJson.Default.Header) is { Version: > CurrentVersion and var version })
+            if (JsonSerializer.Deserialize(statePair.Value.Span, JobJson.Default.Header) is { Version: > CurrentFormatVersion and var version })
             {
                 throw new InvalidDataException(
                     $"The key '{statePair.KeyText}' has format version {version}, which this release cannot read. Upgrade RaftKv on this replica.");
@@ -81,7 +81,7 @@ internal sealed record JobState
     /// <summary>
     /// Whether the job's cursor is far ahead of a clock reading. Either that clock is wrong, or the clocks that advanced the cursor were wrong.
     /// </summary>
-    public bool IsAheadOf(DateTimeOffset time) => Cursor - time > ClockTolerance;
+    public bool IsCursorFarAheadOf(DateTimeOffset time) => Cursor - time > ClockSkewTolerance;
 
     /// <summary>Returns the due time that should run at <paramref name="time"/>, or null if nothing is due.</summary>
     public DateTimeOffset? FindDueTime(JobSchedule schedule, DateTimeOffset time, MissedRuns missedRunPolicy) => missedRunPolicy == MissedRuns.RunOnce
@@ -92,10 +92,10 @@ internal sealed record JobState
     public DateTimeOffset? FindNextDueTime(JobSchedule schedule) => Completed.Aggregate(
         schedule.NextDueTime(Pending ?? Cursor), (next, range) => next >= range.From && next <= range.To ? schedule.NextDueTime(range.To) : next);
 
-    public JobState WithRetry(DateTimeOffset? time) =>
+    public JobState WithRetryTime(DateTimeOffset? time) =>
         Triggered is null ? this with { RetryAt = time } : this with { Triggered = Triggered with { RetryAt = time } };
 
-    public JobState Complete(JobSchedule schedule, DateTimeOffset dueTime, DateTimeOffset now) => this with
+    public JobState WithCompletedRun(JobSchedule schedule, DateTimeOffset dueTime, DateTimeOffset now) => this with
     {
         Cursor = Triggered is null ? dueTime : Cursor,
         Completed = Triggered is null
@@ -110,7 +110,7 @@ internal sealed record JobState
     };
 
     /// <summary>Moves the cursor back. The old position is kept, so that returning to it does not look like downtime.</summary>
-    public JobState Rewind(DateTimeOffset time) => this with { Cursor = time, Completed = CompletedRangesWith(new TimeRange(Cursor, Cursor)) };
+    public JobState RewindCursor(DateTimeOffset time) => this with { Cursor = time, Completed = CompletedRangesWith(new TimeRange(Cursor, Cursor)) };
 
     // Returns the cursor or, if it is later, the end of the last completed range that starts at or before the given time.
     private DateTimeOffset EffectiveCursor(DateTimeOffset time) =>

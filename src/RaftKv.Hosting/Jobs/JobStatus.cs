@@ -5,7 +5,7 @@ namespace RaftKv.Hosting.Jobs;
 /// <param name="Replicas">How many replicas have the job registered.</param>
 internal sealed record JobStatus(string Name, int Replicas)
 {
-    /// <inheritdoc cref="JobSnapshot.LegacyReplicaCount"/>
+    /// <inheritdoc cref="JobKeysSnapshot.LegacyReplicaCount"/>
     public int OldReplicas { get; init; }
 
     public string? Schedule { get; init; }

@@ -5,4 +5,4 @@ namespace RaftKv.Hosting.Locks;
 
 /// <summary>Implements DistributedLock's lock interface on the store.</summary>
 internal sealed class StoreDistributedLock(string name, Func<TimeSpan, CancellationToken, ValueTask<Hold?>> acquire)
-    : LockAdapter(name, acquire), IDistributedLock;
+    : DistributedLockAdapter(name, acquire), IDistributedLock;

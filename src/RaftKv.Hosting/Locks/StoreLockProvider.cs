@@ -10,8 +10,8 @@ internal sealed class StoreLockProvider(IKeyValueStore store)
     public IDistributedLock CreateLock(string name) => new StoreDistributedLock(name, CreateAcquirer("locks", name, isShared: false));
 
     public IDistributedReaderWriterLock CreateReaderWriterLock(string name) => new StoreReaderWriterLock(
-        new LockAdapter(name, CreateAcquirer("readers-writers", name, isShared: true)),
-        new LockAdapter(name, CreateAcquirer("readers-writers", name, isShared: false)));
+        new DistributedLockAdapter(name, CreateAcquirer("readers-writers", name, isShared: true)),
+        new DistributedLockAdapter(name, CreateAcquirer("readers-writers", name, isShared: false)));
 
     public IDistributedSemaphore CreateSemaphore(string name, int maxCount)
     {

@@ -3,7 +3,7 @@ using Medallion.Threading;
 namespace RaftKv.Hosting.Locks;
 
 /// <summary>Implements DistributedLock's reader-writer lock interface on the store.</summary>
-internal sealed class StoreReaderWriterLock(LockAdapter readLock, LockAdapter writeLock) : IDistributedReaderWriterLock
+internal sealed class StoreReaderWriterLock(DistributedLockAdapter readLock, DistributedLockAdapter writeLock) : IDistributedReaderWriterLock
 {
     public string Name => writeLock.Name;
 

@@ -5,7 +5,7 @@ namespace RaftKv.Hosting.Locks;
 
 /// <summary>Implements DistributedLock's semaphore interface on the store.</summary>
 internal sealed class StoreSemaphore(string name, int maxCount, Func<TimeSpan, CancellationToken, ValueTask<Hold?>> acquire)
-    : LockAdapter(name, acquire), IDistributedSemaphore
+    : DistributedLockAdapter(name, acquire), IDistributedSemaphore
 {
     public int MaxCount => maxCount;
 }

@@ -15,14 +15,14 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(5);
 
     // A key that is stored more than this long after the last read is assumed to be created explicitly by the application, and is always stored.
-    private static readonly TimeSpan AutoCreationWindow = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan AutomaticKeyCreationWindow = TimeSpan.FromMinutes(1);
 
-    private ReadStamp? _lastReadWithoutKey;
+    private ReadRevisionAndTime? _lastReadWithoutActiveKey;
 
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         (XElement[] elements, long revision) = ReadElements();
-        _lastReadWithoutKey = Array.Exists(elements, IsActiveKey) ? null : new ReadStamp(revision, time.GetTimestamp());
+        _lastReadWithoutActiveKey = Array.Exists(elements, IsActiveKey) ? null : new ReadRevisionAndTime(revision, time.GetTimestamp());
         return elements;
     }
 
@@ -31,7 +31,8 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
         ArgumentNullException.ThrowIfNull(element);
         string key = prefix + (string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName);
         string value = element.ToString(SaveOptions.DisableFormatting);
-        if (Interlocked.Exchange(ref _lastReadWithoutKey, null) is { } lastRead && time.GetElapsedTime(lastRead.Timestamp) < AutoCreationWindow
+        if (Interlocked.Exchange(ref _lastReadWithoutActiveKey, null) is { } lastRead
+            && time.GetElapsedTime(lastRead.Timestamp) < AutomaticKeyCreationWindow
             && IsActiveKey(element))
         {
             Transaction putIfUnchanged = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(lastRead.Revision + 1))
@@ -52,5 +53,5 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
         && (DateTimeOffset?)element.Element("activationDate") <= time.GetUtcNow() + ClockSkew
         && (DateTimeOffset?)element.Element("expirationDate") > time.GetUtcNow();
 
-    private sealed record ReadStamp(long Revision, long Timestamp);
+    private sealed record ReadRevisionAndTime(long Revision, long Timestamp);
 }

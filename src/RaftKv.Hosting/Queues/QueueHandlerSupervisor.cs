@@ -15,7 +15,7 @@ internal sealed class QueueHandlerSupervisor(string queueName, TimeSpan? timeout
     /// <summary>The attempts that have run for too long, oldest first.</summary>
     public (string Id, TimeSpan Age)[] OverdueAttempts =>
         [.. _startTimestampByItem.Select(attempt => (attempt.Key.Id, Age: clock.GetElapsedTime(attempt.Value)))
-        .Where(attempt => attempt.Age > (timeout ?? QueueHandlerPolicy.OverdueAfter)).OrderByDescending(static attempt => attempt.Age)];
+        .Where(attempt => attempt.Age > (timeout ?? QueueHandlerPolicy.AttemptOverdueThreshold)).OrderByDescending(static attempt => attempt.Age)];
 
     /// <exception cref="TimeoutException">The timeout has passed, or the handler has ignored its cancellation.</exception>
     public async Task RunAsync(QueueItem item, Func<CancellationToken, Task> handler)
@@ -47,9 +47,9 @@ internal sealed class QueueHandlerSupervisor(string queueName, TimeSpan? timeout
         QueueItem item, Task handlerTask, CancellationTokenSource? handlerCancellation, CancellationToken timeoutToken)
     {
         HeldLease lease = item.WaitEntry.Lease;
-        await handlerTask.WaitAsync(lease.EndedToken).WaitAsync(timeoutToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await handlerTask.WaitAsync(lease.InternalLostToken).WaitAsync(timeoutToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         // An expired lease says nothing about the handler, so the concurrency limit still applies to it.
-        if (!lease.IsAlive)
+        if (!lease.IsSurelyUnexpired)
             await handlerTask.WaitAsync(timeoutToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (handlerTask.IsCompleted)
             return;

@@ -33,7 +33,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
             {
                 status = await store.Queues.GetStatusAsync(name, stoppingToken).ConfigureAwait(false);
                 if (!isRegistered)
-                    await RegisterNameAsync(stoppingToken).ConfigureAwait(false);
+                    await RegisterQueueNameAsync(stoppingToken).ConfigureAwait(false);
                 (isRegistered, problem) = (true, null);
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
@@ -51,9 +51,9 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         }
     }
 
-    private async Task RegisterNameAsync(CancellationToken cancellationToken)
+    private async Task RegisterQueueNameAsync(CancellationToken cancellationToken)
     {
-        string key = QueueKeys.QueueListPrefix + name;
+        string key = QueueKeyLayout.QueueListPrefix + name;
         Transaction putIfAbsent = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));
         await store.TryCommitAsync(putIfAbsent, cancellationToken).ConfigureAwait(false);
     }

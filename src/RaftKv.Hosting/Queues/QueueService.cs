@@ -21,13 +21,13 @@ internal sealed class QueueService(string queueName, BackgroundWorkGate gate, Fu
         // This returns when the worker has drained, or when the shutdown timeout has passed.
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
         await _abortSource.CancelAsync().ConfigureAwait(false);
-        await LeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
+        await ShutdownLeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using CancellationTokenSource stoppingSource = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.Stopping);
-        if (gate.Allows($"The handler of the queue {queueName}"))
+        if (gate.AllowsWork($"The handler of the queue {queueName}"))
             await runWorker(stoppingSource.Token, _abortSource.Token).ConfigureAwait(false);
     }
 }

@@ -24,21 +24,21 @@ internal sealed class QueueWorker<T>(
     /// <summary>The name under which operators see this replica's running items.</summary>
     public string ReplicaName { get; init; } = "replica";
 
-    public QueueHandlerSupervisor Supervisor { get; init; } = new(name, options.Timeout, StoreEnvironment.TimeProviderOf(store), logger);
+    public QueueHandlerSupervisor Supervisor { get; init; } = new(name, options.Timeout, UnderlyingStoreAccessor.TimeProviderOf(store), logger);
 
     /// <param name="stopping">Stops the taking of items. The task completes when the items in progress are done.</param>
     /// <param name="aborting">Releases the items in progress, which cancels their handlers.</param>
     public async Task RunAsync(CancellationToken stopping, CancellationToken aborting)
     {
         TraceSuppressor.Suppress();
-        QueueConsumer consumer = store.Queues.CreateConsumer(name, new QueueHandlerPolicy(StoreEnvironment.TimeProviderOf(store))
+        QueueConsumer consumer = store.Queues.CreateConsumer(name, new QueueHandlerPolicy(UnderlyingStoreAccessor.TimeProviderOf(store))
         {
             Options = _takeOptions,
             ReplicaName = ReplicaName,
-            Timeout = options.Timeout,
+            AttemptTimeout = options.Timeout,
             OnDeadLettered = (id, record) => QueueLog.Exhausted(logger, id, name, record.Count, record.Reason),
         });
-        using CancellationTokenRegistration stopRegistration = stopping.Register(consumer.Dispatcher.Stop);
+        using CancellationTokenRegistration stopRegistration = stopping.Register(consumer.Dispatcher.StopWhenIdle);
         Task dispatchTask = consumer.Dispatcher.RunAsync();
         await Task.WhenAll(Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stopping, aborting))).ConfigureAwait(false);
         // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
@@ -48,7 +48,7 @@ internal sealed class QueueWorker<T>(
     private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stopping, CancellationToken aborting)
     {
         Task<QueueItem?>? nextItemTask = null;
-        Action takeNext = () => nextItemTask ??= TakeAsync(consumer, stopping);
+        Action takeNext = () => nextItemTask ??= TakeNextItemAsync(consumer, stopping);
         while (nextItemTask is not null || !stopping.IsCancellationRequested)
         {
             try
@@ -73,12 +73,12 @@ internal sealed class QueueWorker<T>(
     }
 
     // Returns null if the dispatcher has stopped.
-    private async Task<QueueItem?> TakeAsync(QueueConsumer consumer, CancellationToken stopping)
+    private async Task<QueueItem?> TakeNextItemAsync(QueueConsumer consumer, CancellationToken stopping)
     {
         // The call can begin inside the span of the previous item.
         TraceSuppressor.Suppress();
         return (await consumer.TakeAsync(
-            _takeOptions, new WaitDeadline(StoreEnvironment.TimeProviderOf(store), _takeOptions.WaitTimeout), stopping).InPlace()).Item;
+            _takeOptions, new WaitDeadline(UnderlyingStoreAccessor.TimeProviderOf(store), _takeOptions.WaitTimeout), stopping).InPlace()).Item;
     }
 
     private async Task ProcessAsync(QueueConsumer consumer, QueueItem item, Action takeNext, CancellationToken stopping, CancellationToken aborting)
@@ -89,12 +89,12 @@ internal sealed class QueueWorker<T>(
         try
         {
             if (stopping.IsCancellationRequested || !item.IsHeld)
-                await item.ReturnAsync().ConfigureAwait(false);
+                await item.RequeueUnprocessedAsync().ConfigureAwait(false);
             else if (item.FollowsUnfinishedAttempt)
-                await BackOffAsync(item).ConfigureAwait(false);
+                await DelayItemAfterCrashAsync(item).ConfigureAwait(false);
             else if (Deserialize(item, out T value) is not { } deserializeError)
                 await RunAttemptAsync(item, value, takeNext).ConfigureAwait(false);
-            else if (await consumer.TryReturnUnreadableAsync(item).ConfigureAwait(false))
+            else if (await consumer.TryRequeueUnreadableItemAsync(item).ConfigureAwait(false))
                 QueueLog.Unreadable(logger, item.Id, name, deserializeError.Message);
             else
                 await AbandonAsync(item, deserializeError).ConfigureAwait(false);
@@ -114,7 +114,7 @@ internal sealed class QueueWorker<T>(
     // The reason tells the next handler that no process has crashed, so that it does not delay the item.
     private async Task ReleaseAtShutdownAsync(QueueItem item)
     {
-        item.WaitEntry.Lease.NotifyEnded();
+        item.WaitEntry.Lease.CancelLostTokens();
         try
         {
             await item.AbandonAsync(reason: ShutdownReason).ConfigureAwait(false);
@@ -126,11 +126,11 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private ValueTask BackOffAsync(QueueItem item)
+    private ValueTask DelayItemAfterCrashAsync(QueueItem item)
     {
         TimeSpan delay = options.DelayAfterCrash(item.Attempt - 1);
         QueueLog.Unfinished(logger, item.Id, name, item.Attempt - 1, delay);
-        return item.ReturnAsync(delay, AttemptRecord.UnfinishedReason);
+        return item.RequeueUnprocessedAsync(delay, DeliveryAttemptRecord.UnfinishedAttemptReason);
     }
 
     // Returns the failure, which can be any exception of a converter or a constructor.
@@ -172,7 +172,7 @@ internal sealed class QueueWorker<T>(
     {
         QueueDelivery<T> delivery = new(item, value);
         await Supervisor.RunAsync(item, cancel => handle(delivery, cancel)).ConfigureAwait(false);
-        return delivery.Writes.Seal();
+        return delivery.CompletionWrites.SealAndCombine();
     }
 
     // Only the holder can complete an item, and only once, so a commit with an unknown outcome can be sent again.
@@ -186,7 +186,8 @@ internal sealed class QueueWorker<T>(
                     return;
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
             }
-            catch (RaftKvException failure) when (FailureClassifier.IsTransient(store, failure) && item.IsHeld && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(store, failure) && item.IsHeld
+                && attempt < CommitAttemptsMax)
             {
                 await DelayRetryAsync().ConfigureAwait(false);
             }
@@ -203,5 +204,5 @@ internal sealed class QueueWorker<T>(
         await item.AbandonAsync(delay, $"{failure.GetType().Name}: {failure.Message}", CancellationToken.None).ConfigureAwait(false);
     }
 
-    private Task DelayRetryAsync() => Task.Delay(_retryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None);
+    private Task DelayRetryAsync() => Task.Delay(_retryInterval, UnderlyingStoreAccessor.TimeProviderOf(store), CancellationToken.None);
 }

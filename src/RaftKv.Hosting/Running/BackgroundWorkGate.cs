@@ -25,13 +25,13 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
 
     /// <summary>Returns the gate for a service that receives only the store. It is always open if the application created the store itself.</summary>
     public static BackgroundWorkGate Of(IKeyValueStore store) =>
-        StoreServiceContext.Find(store) is { } owner
+        StoreServiceProviderBinding.Find(store) is { } owner
             ? Of(owner.Services, owner.ServiceKey)
             : new BackgroundWorkGate(false, NullLogger.Instance, default);
 
     /// <summary>Returns whether the work may run, and logs if it may not.</summary>
     /// <param name="workName">The subject of the log message, such as "The job report".</param>
-    public bool Allows(string workName)
+    public bool AllowsWork(string workName)
     {
         if (IsSuspended)
             HostingLog.Suspended(Logger, workName);

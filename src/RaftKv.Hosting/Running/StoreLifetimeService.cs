@@ -31,13 +31,13 @@ internal sealed class StoreLifetimeService(
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         // Callbacks run sequentially, newest first. Registering late makes this one run before any that block.
-        lifetime?.ApplicationStopping.Register(PrepareStop);
+        lifetime?.ApplicationStopping.Register(StartLeadershipHandover);
         return Task.CompletedTask;
     }
 
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
-        PrepareStop();
+        StartLeadershipHandover();
         // The caller of StopAsync may allow less time than ShutdownTimeout.
         cancellationToken.Register(store.EndGracePeriod);
         return Task.CompletedTask;
@@ -83,7 +83,7 @@ internal sealed class StoreLifetimeService(
     }
 
     // Starts the leadership handover early, because the web server drains its requests first, which may last until the process is killed.
-    private void PrepareStop() => _ = store.PrepareStopAsync(hostOptions.Value.ShutdownTimeout);
+    private void StartLeadershipHandover() => _ = store.PrepareStopAsync(hostOptions.Value.ShutdownTimeout);
 
     private void BeginOpen()
     {

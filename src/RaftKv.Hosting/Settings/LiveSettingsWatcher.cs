@@ -18,7 +18,7 @@ internal sealed class LiveSettingsWatcher(
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(5);
 
-    private readonly KeyRange _keys = KeyRange.Prefix(prefix);
+    private readonly KeyRange _watchedRange = KeyRange.Prefix(prefix);
 
     // The invalid values that were already handled. This keeps each from being logged and looked up in the history again whenever another key
     // changes.
@@ -66,27 +66,28 @@ internal sealed class LiveSettingsWatcher(
         }
     }
 
-    private bool IsStoreStopped(Exception failure) => !FailureClassifier.IsTransient(store, failure)
+    private bool IsStoreStopped(Exception failure) => !TransientFailureClassifier.IsTransient(store, failure)
         && failure is ObjectDisposedException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed };
 
     // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.
     private async Task LoadAndWatchAsync(CancellationToken stoppingToken)
     {
-        RangeResult rangeResult = await store.RangeAsync(_keys, new RangeOptions { Serializable = true }, stoppingToken).ConfigureAwait(false);
+        RangeResult rangeResult = await store.RangeAsync(
+            _watchedRange, new RangeOptions { Serializable = true }, stoppingToken).ConfigureAwait(false);
         Dictionary<string, KeyValue> pairs = [];
         foreach (KeyValue pair in rangeResult.Items)
-            pairs[IdOf(pair.Key)] = pair;
+            pairs[KeyToBase64(pair.Key)] = pair;
         await PublishAsync(pairs, rangeResult.Revision, stoppingToken).ConfigureAwait(false);
 
         WatchOptions watchOptions = new() { FromRevision = rangeResult.Revision + 1 };
-        await foreach (WatchBatch batch in store.WatchAsync(_keys, watchOptions, stoppingToken).ConfigureAwait(false))
+        await foreach (WatchBatch batch in store.WatchAsync(_watchedRange, watchOptions, stoppingToken).ConfigureAwait(false))
         {
             foreach (WatchEvent change in batch.Events)
             {
                 if (change.Current is { } current)
-                    pairs[IdOf(current.Key)] = current;
+                    pairs[KeyToBase64(current.Key)] = current;
                 else
-                    pairs.Remove(IdOf(change.Key));
+                    pairs.Remove(KeyToBase64(change.Key));
             }
             await PublishAsync(pairs, batch.Revision, stoppingToken).ConfigureAwait(false);
         }
@@ -94,7 +95,7 @@ internal sealed class LiveSettingsWatcher(
 
     private async Task PublishAsync(Dictionary<string, KeyValue> pairs, long revision, CancellationToken stoppingToken)
     {
-        Dictionary<string, KeyValue> settings = ByName(pairs);
+        Dictionary<string, KeyValue> settings = IndexBySettingName(pairs);
         Dictionary<string, Exception> errorsByName = publisher.PublishValid(ValuesOf(settings));
         if (FindUnreportedInvalidPairs(settings, errorsByName) is { Count: > 0 } invalidPairs)
         {
@@ -132,18 +133,18 @@ internal sealed class LiveSettingsWatcher(
             foreach (KeyValue pair in invalidPairs)
             {
                 KeyValue? previousVersion = await ReadPreviousVersionAsync(pair, stoppingToken).ConfigureAwait(false);
-                if (previousVersion is not null && !_reportedInvalidSettings.Contains((NameOf(previousVersion), previousVersion.ModRevision)))
-                    (pairs[IdOf(pair.Key)], hasFallback) = (previousVersion, true);
+                if (previousVersion is not null && !_reportedInvalidSettings.Contains((SettingNameOf(previousVersion), previousVersion.ModRevision)))
+                    (pairs[KeyToBase64(pair.Key)], hasFallback) = (previousVersion, true);
             }
             // Remove keys that have no earlier version only as a last resort, because another key's older value may make them valid.
             if (!hasFallback)
             {
                 foreach (KeyValue firstVersion in invalidPairs.Where(static pair => pair.Version == 1))
-                    hasFallback |= pairs.Remove(IdOf(firstVersion.Key));
+                    hasFallback |= pairs.Remove(KeyToBase64(firstVersion.Key));
             }
             if (!hasFallback)
                 return;
-            Dictionary<string, KeyValue> settings = ByName(pairs);
+            Dictionary<string, KeyValue> settings = IndexBySettingName(pairs);
             invalidPairs = FindUnreportedInvalidPairs(settings, publisher.PublishValid(ValuesOf(settings), isFallback: true));
         }
     }
@@ -163,18 +164,18 @@ internal sealed class LiveSettingsWatcher(
     }
 
     // Configuration names are case-insensitive, and a slash in a key becomes a colon. If several keys map to one name, the last written wins.
-    private Dictionary<string, KeyValue> ByName(Dictionary<string, KeyValue> pairs)
+    private Dictionary<string, KeyValue> IndexBySettingName(Dictionary<string, KeyValue> pairs)
     {
         Dictionary<string, KeyValue> settings = new(StringComparer.OrdinalIgnoreCase);
         foreach (KeyValue pair in pairs.Values.OrderBy(static pair => pair.ModRevision).ThenBy(static pair => pair.KeyText, StringComparer.Ordinal))
-            settings[NameOf(pair)] = pair;
+            settings[SettingNameOf(pair)] = pair;
         return settings;
     }
 
-    private string NameOf(KeyValue pair) => pair.KeyText[prefix.Length..].Replace('/', ':');
+    private string SettingNameOf(KeyValue pair) => pair.KeyText[prefix.Length..].Replace('/', ':');
 
     // Uses base64, because different keys that are not valid UTF-8 can decode to the same text.
-    private static string IdOf(ReadOnlyMemory<byte> key) => Convert.ToBase64String(key.Span);
+    private static string KeyToBase64(ReadOnlyMemory<byte> key) => Convert.ToBase64String(key.Span);
 
     private static Dictionary<string, string> ValuesOf(Dictionary<string, KeyValue> settings) =>
         settings.ToDictionary(static pair => pair.Key, static pair => pair.Value.ValueText, StringComparer.OrdinalIgnoreCase);

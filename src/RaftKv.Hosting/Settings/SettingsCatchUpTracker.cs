@@ -5,14 +5,14 @@ namespace RaftKv.Hosting.Settings;
 /// </summary>
 internal sealed class SettingsCatchUpTracker(string? storeKey, string prefix)
 {
-    private volatile PublishedPosition? _publishedPosition;
+    private volatile PublishedSettingsProgress? _publishedPosition;
     private volatile CatchUpTarget? _target;
     private volatile bool _isCaughtUpOrStopped;
 
     public string? StoreKey => storeKey;
 
     /// <summary>Records that all changes up to a revision are processed, and the number of keys at that revision.</summary>
-    public void RecordPublished(long revision, int keyCount) => _publishedPosition = new PublishedPosition(revision, keyCount);
+    public void RecordPublished(long revision, int keyCount) => _publishedPosition = new PublishedSettingsProgress(revision, keyCount);
 
     /// <summary>Marks the feed as stopped, so that readiness no longer waits for it.</summary>
     public void MarkStopped() => _isCaughtUpOrStopped = true;
@@ -39,7 +39,7 @@ internal sealed class SettingsCatchUpTracker(string? storeKey, string prefix)
         return _isCaughtUpOrStopped;
     }
 
-    private sealed record PublishedPosition(long Revision, int KeyCount);
+    private sealed record PublishedSettingsProgress(long Revision, int KeyCount);
 
     private sealed record CatchUpTarget(long Revision, long LastPutRevision, int KeyCount);
 }

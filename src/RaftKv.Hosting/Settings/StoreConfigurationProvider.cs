@@ -5,7 +5,7 @@ namespace RaftKv.Hosting.Settings;
 /// <summary>The configuration provider for settings in the store. It is empty until the store is open.</summary>
 internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfigurationSource
 {
-    private volatile TrialSettings? _trialSettings;
+    private volatile TrialSettingsProvider? _trialSettings;
 
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
 
@@ -25,7 +25,7 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
     /// <summary>Runs a function with trial settings. Only the calling thread sees them, and listeners are not notified.</summary>
     public T RunWithTrialSettings<T>(IReadOnlyDictionary<string, string?> settings, Func<T> read)
     {
-        _trialSettings = new TrialSettings(settings);
+        _trialSettings = new TrialSettingsProvider(settings);
         try
         {
             return read();
@@ -36,13 +36,14 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
         }
     }
 
-    private TrialSettings? CurrentThreadTrial => _trialSettings is { } trial && trial.ThreadId == Environment.CurrentManagedThreadId ? trial : null;
+    private TrialSettingsProvider? CurrentThreadTrial =>
+        _trialSettings is { } trial && trial.ThreadId == Environment.CurrentManagedThreadId ? trial : null;
 
     private static Dictionary<string, string?> Copy(IReadOnlyDictionary<string, string?> settings) => new(settings, StringComparer.OrdinalIgnoreCase);
 
-    private sealed class TrialSettings : ConfigurationProvider
+    private sealed class TrialSettingsProvider : ConfigurationProvider
     {
-        public TrialSettings(IReadOnlyDictionary<string, string?> settings) => Data = Copy(settings);
+        public TrialSettingsProvider(IReadOnlyDictionary<string, string?> settings) => Data = Copy(settings);
 
         public int ThreadId { get; } = Environment.CurrentManagedThreadId;
     }

@@ -5,13 +5,13 @@ using Values = System.Collections.Immutable.ImmutableDictionary<string, string?>
 namespace RaftKv.Hosting.Settings;
 
 /// <summary>Applies only those setting changes to the configuration that the application can use. Not thread-safe.</summary>
-internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider configuration, OptionsBindingTester tester, ILogger logger)
+internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider configuration, OptionsBindingValidator bindingValidator, ILogger logger)
 {
     // With more rejected values than this, the search for values that are valid only in combination is skipped.
     private const int CombinationSearchValuesMax = 16;
 
     // Values that made a listener throw. They are remembered, because retrying them would publish them again on every change of another key.
-    private readonly Dictionary<string, (string? Value, Exception Reason)> _listenerRejections = new(StringComparer.OrdinalIgnoreCase);
+    private readonly Dictionary<string, (string? Value, Exception Reason)> _valuesRejectedByListeners = new(StringComparer.OrdinalIgnoreCase);
     private Values _publishedValues = Values.Empty.WithComparers(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Publishes the valid subset of the wanted settings. Rejected settings keep their previous values.</summary>
@@ -23,12 +23,12 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
     public Dictionary<string, Exception> PublishValid(IReadOnlyDictionary<string, string> desiredValues, bool isFallback = false)
     {
         Dictionary<string, Exception> errorsByName = new(StringComparer.OrdinalIgnoreCase);
-        foreach ((string name, (string? value, Exception reason)) in _listenerRejections)
+        foreach ((string name, (string? value, Exception reason)) in _valuesRejectedByListeners)
         {
             if (desiredValues.GetValueOrDefault(name) == value)
                 errorsByName[name] = reason;
             else if (!isFallback)
-                _listenerRejections.Remove(name);
+                _valuesRejectedByListeners.Remove(name);
         }
         string[] changedNames =
         [
@@ -42,9 +42,9 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
         // First test the changes without publishing them. Options that already fail with the current settings do not count against a change.
         Values previousValues = _publishedValues;
         Lazy<Dictionary<(Type, string?), Exception>> baselineFailures = new(
-            () => configuration.RunWithTrialSettings(previousValues, tester.FindFailures));
+            () => configuration.RunWithTrialSettings(previousValues, bindingValidator.FindFailures));
         Values acceptedValues = FilterValid(previousValues, changedNames, desiredValues, errorsByName, values =>
-            configuration.RunWithTrialSettings(values, tester.FindFailures).FirstOrDefault(
+            configuration.RunWithTrialSettings(values, bindingValidator.FindFailures).FirstOrDefault(
                 failure => !baselineFailures.Value.ContainsKey(failure.Key)).Value);
 
         // Listener failures can be detected only by publishing the values.
@@ -56,7 +56,7 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
         else
             acceptedValues = FilterValid(previousValues, changedNames, desiredValues, errorsByName, Publish);
         foreach (string name in changedNames.Where(errorsByName.ContainsKey))
-            _listenerRejections.TryAdd(name, (desiredValues.GetValueOrDefault(name), errorsByName[name]));
+            _valuesRejectedByListeners.TryAdd(name, (desiredValues.GetValueOrDefault(name), errorsByName[name]));
         if (acceptedValues != _publishedValues)
             Publish(acceptedValues);
         return errorsByName;

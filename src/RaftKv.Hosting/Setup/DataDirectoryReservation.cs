@@ -18,7 +18,7 @@ internal sealed class DataDirectoryReservation(string path, IStorageDirectory? f
     /// Returns the number of default directories to choose from. It is the number of peers if all are loopback addresses and no directory is
     /// configured, and otherwise 0.
     /// </summary>
-    public static int CandidateCount(RaftKvOptions options)
+    public static int CountDefaultDirectories(RaftKvOptions options)
     {
         string[] peers = (options.Peers ?? "").Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         return options is { DataDirectory: null, Storage: null } && peers.All(IsLoopback) ? peers.Length : 0;
@@ -27,7 +27,7 @@ internal sealed class DataDirectoryReservation(string path, IStorageDirectory? f
     /// <summary>Reserves the first free directory of <c>name-1</c>, <c>name-2</c> and so on. Returns null if all are in use.</summary>
     /// <param name="firstPath">The default directory, whose name ends with <c>-1</c>.</param>
     /// <param name="count">The number of directories to try.</param>
-    public static DataDirectoryReservation? Reserve(string firstPath, int count) => Enumerable.Range(1, count)
+    public static DataDirectoryReservation? ReserveFirstFree(string firstPath, int count) => Enumerable.Range(1, count)
         .Select(number => TryReserve($"{firstPath[..firstPath.LastIndexOf('-')]}-{number}")).FirstOrDefault(static slot => slot is not null);
 
     public void Dispose()

@@ -7,22 +7,23 @@ namespace RaftKv.Hosting.Setup;
 /// <summary>Reads <see cref="RaftKvOptions"/> from a configuration section, and records an error message for each invalid value.</summary>
 internal static class OptionsReader
 {
-    private const string ExpectedNumber = "a whole number";
+    private const string WholeNumberDescription = "a whole number";
 
     // For each supported type: a description of the expected format, and a parser that returns null for invalid text.
     private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Parsers = new()
     {
         [typeof(string)] = ("a string", static text => text),
         [typeof(bool)] = ("true or false", static text => SettingValueParser.ParseBool(text)),
-        [typeof(int)] = (ExpectedNumber, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
-        [typeof(long)] = (ExpectedNumber, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
+        [typeof(int)] = (WholeNumberDescription, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
+        [typeof(long)] = (WholeNumberDescription, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
         [typeof(TimeSpan)] = (DurationSettingParser.ExpectedFormat, static text => DurationSettingParser.Parse(text)),
         [typeof(DateTimeOffset)] = (TimestampParser.ExpectedFormat, static text => TimestampParser.Parse(text)),
     };
 
     private static readonly string[] ListOptionNames = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
 
-    private static readonly Dictionary<string, SettingDescriptor> OptionsByName = SettableByName(SettingTable<RaftKvOptions>.Descriptors);
+    private static readonly Dictionary<string, SettingDescriptor> OptionsByName = IndexSettableOptions(
+        OptionsPropertyTable<RaftKvOptions>.Descriptors);
 
     /// <summary>The options that a configuration can set.</summary>
     public static IEnumerable<string> OptionNames => OptionsByName.Keys;
@@ -47,7 +48,7 @@ internal static class OptionsReader
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
                 options.Restore = ReadSubsection(options, options.Restore, setting);
             else if (!isForeignKey(setting.Key))
-                options.ParseErrors.Add(DescribeUnknown(setting, NearestName(setting.Key, ValidKeys)));
+                options.ParseErrors.Add(DescribeUnknownSetting(setting, FindMostSimilarName(setting.Key, ValidKeys)));
         }
     }
 
@@ -55,7 +56,7 @@ internal static class OptionsReader
         RaftKvOptions options, T? group, IConfigurationSection section)
         where T : class, new()
     {
-        Dictionary<string, SettingDescriptor> knownOptions = SettableByName(SettingTable<T>.Descriptors);
+        Dictionary<string, SettingDescriptor> knownOptions = IndexSettableOptions(OptionsPropertyTable<T>.Descriptors);
         if (!string.IsNullOrEmpty(section.Value))
         {
             options.ParseErrors.Add(
@@ -65,17 +66,18 @@ internal static class OptionsReader
         {
             if (!knownOptions.TryGetValue(setting.Key, out SettingDescriptor? option))
                 options.ParseErrors.Add(
-                    DescribeUnknown(setting, FindTopLevelOption(options, section, setting) ?? NearestName(setting.Key, knownOptions.Keys)));
+                    DescribeUnknownSetting(
+                        setting, FindTopLevelOption(options, section, setting) ?? FindMostSimilarName(setting.Key, knownOptions.Keys)));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
                 SetOption(options, group ??= new T(), option, setting, root: null);
         }
         return group;
     }
 
-    private static Dictionary<string, SettingDescriptor> SettableByName(IEnumerable<SettingDescriptor> options) =>
+    private static Dictionary<string, SettingDescriptor> IndexSettableOptions(IEnumerable<SettingDescriptor> options) =>
         options.Where(static option => Parsers.ContainsKey(option.Type)).ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
-    private static string DescribeUnknown(IConfigurationSection setting, string suggestion) =>
+    private static string DescribeUnknownSetting(IConfigurationSection setting, string suggestion) =>
         $"{setting.Path} is not a RaftKv option. Did you mean {suggestion}?";
 
     // Finds an option that is named after a group but is not in it, such as BackupEncryptionKey for Backup:EncryptionKey.
@@ -93,10 +95,12 @@ internal static class OptionsReader
         bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
         (string expectedFormat, Func<string, object?> parse) = Parsers[option.Type];
         string? error = null;
-        string? text = isList ? ListSettingReader.Read(setting, root, option.Name == nameof(RaftKvOptions.Members), out error) : setting.Value;
+        string? text = isList
+            ? ListSettingReader.ReadCommaSeparated(setting, root, option.Name == nameof(RaftKvOptions.Members), out error)
+            : setting.Value;
         if (error is not null)
             options.ParseErrors.Add(error);
-        else if (!string.IsNullOrEmpty(text) && parse(isSize ? SettingValueParser.ExpandSize(text) : text) is { } value)
+        else if (!string.IsNullOrEmpty(text) && parse(isSize ? SettingValueParser.ExpandSizeSuffixToBytes(text) : text) is { } value)
             option.Property.SetValue(owner, value);
         else if (!string.IsNullOrEmpty(text))
             options.ParseErrors.Add(
@@ -107,7 +111,7 @@ internal static class OptionsReader
     }
 
     // Finds the most similar name, by the number of shared letter pairs.
-    private static string NearestName(string name, IEnumerable<string> names)
+    private static string FindMostSimilarName(string name, IEnumerable<string> names)
     {
         HashSet<string> bigrams = Bigrams(name);
         return names.MaxBy(known => 2.0 * Bigrams(known).Count(bigrams.Contains) / (known.Length + name.Length))!;

@@ -24,7 +24,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
             return _errors;
         KeyValueStoreOptions storeOptions = CreateOptions(null);
         // Skip the store's validation after a conversion error, because it would report the same problem again in other words.
-        return _errors.Count > 0 ? _errors : [.. storeOptions.FindMistakes().Select(WithConfigurationKeys)];
+        return _errors.Count > 0 ? _errors : [.. storeOptions.FindMistakes().Select(ReplaceNamesWithConfigKeys)];
     }
 
     /// <summary>Creates the store's options.</summary>
@@ -34,7 +34,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
         NodeId self = FindOwnNodeId(members);
         EndPoint? address = ReadAddress(nameof(options.Address), options.Address);
         string clusterId = options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
-        return SettingTable<RaftKvOptions>.CopyTo(options, new KeyValueStoreOptions
+        return OptionsPropertyTable<RaftKvOptions>.CopyMatchingOptionsTo(options, new KeyValueStoreOptions
         {
             DataDirectory = options.Storage is null ? ResolvePath(options.DataDirectory ?? DefaultDirectory(clusterId, self)) : null,
             LogDirectory = ResolvePathOrNull(options.LogDirectory),
@@ -42,7 +42,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
             NodeId = self,
             Members = members,
             Listen = ChooseListenAddress(members.GetValueOrDefault(self) ?? address, isNeeded: members.Count > 1 || IsJoining),
-            AlsoListen = ReadAlsoListen(),
+            AlsoListen = ReadExtraListenAddresses(),
             JoinThrough = ReadAddress(nameof(options.JoinThrough), options.JoinThrough),
             Address = address,
             Certificates = options.Certificates ?? ReadCertificates(loggerFactory),
@@ -56,7 +56,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private bool IsJoining => options.JoinsExisting || options.JoinThrough is not null;
 
     // The store's messages use property names. Replace them with configuration keys, which is what the user wrote.
-    private string WithConfigurationKeys(string message) => Regex.Replace(
+    private string ReplaceNamesWithConfigKeys(string message) => Regex.Replace(
         message, @"(?<![\w:])[A-Z]\w+", word =>
             OptionsReader.ValidKeys.Contains(word.Value, StringComparer.Ordinal) ? ConfigKey(word.Value) : word.Value);
 
@@ -68,17 +68,17 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
         LocalPathValidator.FindErrorUnlessExists(
             ConfigKey(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
         LocalPathValidator.FindErrorUnlessExists(ConfigKey(nameof(options.LogDirectory)), options.LogDirectory, contentRoot),
-        LocalPathValidator.FindError(ConfigKey("Backup:Folder"), BucketUrl.PathOrNull(options.Backup?.Folder)),
-        LocalPathValidator.FindErrorUnlessExists(ConfigKey("Restore:Folder"), BucketUrl.PathOrNull(options.Restore?.Folder), contentRoot),
-        BucketUrl.Validate(ConfigKey("Backup:Folder"), options.Backup?.Folder),
-        BucketUrl.Validate(ConfigKey("Restore:Folder"), options.Restore?.Folder),
+        LocalPathValidator.FindError(ConfigKey("Backup:Folder"), BucketUrlResolver.PathOrNull(options.Backup?.Folder)),
+        LocalPathValidator.FindErrorUnlessExists(ConfigKey("Restore:Folder"), BucketUrlResolver.PathOrNull(options.Restore?.Folder), contentRoot),
+        BucketUrlResolver.GetValidationError(ConfigKey("Backup:Folder"), options.Backup?.Folder),
+        BucketUrlResolver.GetValidationError(ConfigKey("Restore:Folder"), options.Restore?.Folder),
     }.OfType<string>();
 
     private string ResolvePath(string path) => Path.GetFullPath(path, contentRoot);
 
     private string? ResolvePathOrNull(string? path) => string.IsNullOrWhiteSpace(path) ? null : ResolvePath(path);
 
-    private string? ResolvePathOrUrl(string? folder) => BucketUrl.IsBucketUrl(folder) ? folder : ResolvePathOrNull(folder);
+    private string? ResolvePathOrUrl(string? folder) => BucketUrlResolver.IsBucketUrl(folder) ? folder : ResolvePathOrNull(folder);
 
     // The cluster name may contain path separators or other characters that are invalid in a file name.
     private static string DefaultDirectory(string clusterId, NodeId self) =>
@@ -134,7 +134,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
         return ToIPEndPoint(ownAddress) ?? new IPEndPoint(IPAddress.Any, ((DnsEndPoint)ownAddress).Port);
     }
 
-    private IPEndPoint[] ReadAlsoListen() =>
+    private IPEndPoint[] ReadExtraListenAddresses() =>
     [
         .. (options.AlsoListen ?? "").Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
             .Select(text => ReadListenAddress(nameof(options.AlsoListen), text)).OfType<IPEndPoint>(),

@@ -6,7 +6,7 @@ namespace RaftKv.Hosting.Work;
 internal record QueueSummary(string Name, long Depth, long Ready, double? OldestSeconds, long DeadLetters)
 {
     // Consumers are briefly absent during a restart.
-    private const double UnconsumedSecondsMin = 60;
+    private const double NoConsumerGraceSeconds = 60;
 
     public long Running { get; init; }
 
@@ -26,12 +26,12 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
 
     public long Delayed => Math.Max(0, Depth - Ready - Running);
 
-    public bool IsUnconsumed => this is { Ready: > 0, Consumers: 0, Running: 0, OldestSeconds: null or >= UnconsumedSecondsMin };
+    public bool IsUnconsumed => this is { Ready: > 0, Consumers: 0, Running: 0, OldestSeconds: null or >= NoConsumerGraceSeconds };
 
     public static async Task<QueueSummary> ReadAsync(IKeyValueStore store, string name, CancellationToken cancellationToken)
     {
         QueueStatus status = await store.Queues.GetStatusAsync(name, cancellationToken).ConfigureAwait(false);
-        QueueActivity activity = await store.Queues.GetActivityAsync(name, cancellationToken).ConfigureAwait(false);
+        QueueConsumerActivity activity = await store.Queues.GetActivityAsync(name, cancellationToken).ConfigureAwait(false);
         return new QueueSummary(name, status.Depth, status.Ready, status.OldestAge?.TotalSeconds, status.DeadLetters)
         {
             Running = activity.RunningCount,

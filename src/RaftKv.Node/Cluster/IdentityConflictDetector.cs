@@ -20,6 +20,6 @@ internal static class IdentityConflictDetector
     }
 
     /// <summary>Whether two different processes claim the same member ID. Each process is identified by its random run number.</summary>
-    public static bool AreDuplicates((NodeId Member, long Run) first, (NodeId Member, long Run) second) =>
+    public static bool ClaimSameMemberId((NodeId Member, long Run) first, (NodeId Member, long Run) second) =>
         first.Member == second.Member && first.Run != second.Run;
 }

@@ -11,7 +11,7 @@ public sealed class MembershipChange
     private const MemberChangeKind FormatActivationKind = (MemberChangeKind)6;
 
     // Not a change but a query for the member at an address.
-    private const MemberChangeKind LookupKind = (MemberChangeKind)7;
+    private const MemberChangeKind LookupByAddressKind = (MemberChangeKind)7;
 
     // A promotion that is refused while the learner is behind.
     private const byte PromoteIfCaughtUpKind = 8;
@@ -92,20 +92,20 @@ public sealed class MembershipChange
     /// Adds a learner, unless the node is already a member. Its address may still be recorded for another member that is gone or has moved.
     /// </summary>
     internal static MembershipChange AdmitAsLearner(NodeId node, string address) =>
-        new(MemberChangeKind.AddLearner, node, address) { IsAdmission = true };
+        new(MemberChangeKind.AddLearner, node, address) { IsLearnerAdmission = true };
 
     internal static MembershipChange ChangeAddress(NodeId node, string address) => new(MemberChangeKind.Readdress, node, address);
 
-    internal bool IsAdmission { get; private init; }
+    internal bool IsLearnerAdmission { get; private init; }
 
     /// <summary>Queries which member is at an address. Changes nothing.</summary>
-    internal static MembershipChange LookupByAddress(EndPoint address) => new(LookupKind, NodeId.None, MemberEndPoint.Format(address));
+    internal static MembershipChange LookupByAddress(EndPoint address) => new(LookupByAddressKind, NodeId.None, MemberEndPoint.Format(address));
 
     internal static MembershipChange TransferLeadership(NodeId node) => new(LeadershipTransferKind, node);
 
     internal bool IsLeadershipTransfer => _kind == LeadershipTransferKind;
 
-    internal bool IsLookup => _kind == LookupKind;
+    internal bool IsLookupByAddress => _kind == LookupByAddressKind;
 
     internal bool IsForced { get; private init; }
 
@@ -134,7 +134,7 @@ public sealed class MembershipChange
         MemberChangeKind changeKind = (MemberChangeKind)kind;
         if (changeKind == FormatActivationKind)
             return node == NodeId.None && replacedNode == NodeId.None && address is null ? ActivateFormat() : null;
-        if (changeKind == LookupKind)
+        if (changeKind == LookupByAddressKind)
         {
             bool isValidLookup = node == NodeId.None && replacedNode == NodeId.None && address is not null && MemberAddress.IsValid(address);
             return isValidLookup ? new MembershipChange(changeKind, node, address) : null;
@@ -171,7 +171,7 @@ public sealed class MembershipChange
     /// <param name="newestFormat">The newest log format that this build supports.</param>
     internal bool IsInEffect(Configuration configuration, LogFormat newestFormat)
     {
-        if (IsAdmission)
+        if (IsLearnerAdmission)
             return configuration.IsMember(_node);
         if (IsFormatActivation)
             return !configuration.IsJoint && configuration.Format.IsAtLeast(newestFormat);
@@ -190,9 +190,9 @@ public sealed class MembershipChange
     }
 
     /// <summary>Returns why the change is invalid for the current configuration, or null if it is valid.</summary>
-    internal string? FindConflict(Configuration configuration)
+    internal string? FindRejectionReason(Configuration configuration)
     {
-        if (IsAdmission)
+        if (IsLearnerAdmission)
             return null;
         bool isAddition = _address is not null && _kind != MemberChangeKind.Readdress;
         if (!isAddition)

@@ -18,20 +18,20 @@ internal static class BootstrapPolicy
     /// still complete.
     /// </summary>
     /// <param name="reports">All known nodes, including this one, without duplicates.</param>
-    public static Configuration? BestProposal(IReadOnlyList<PeerReport> reports) => reports
+    public static Configuration? BestProposal(IReadOnlyList<PeerDiscoveryReport> reports) => reports
         .Select(static node => node.BootstrapProposal).OfType<Configuration>()
         .Where(proposal => 2 * reports.Count(node => node.IsVoterIn(proposal)) > proposal.Voters.Length)
         .MinBy(static proposal => proposal.Identity);
 
     /// <summary>Returns the node that proposes the initial members. All releases choose the same node, which need not be an initial member.</summary>
-    public static PeerReport ChooseProposer(IReadOnlyList<PeerReport> reports) =>
+    public static PeerDiscoveryReport ChooseProposer(IReadOnlyList<PeerDiscoveryReport> reports) =>
         reports.Where(static node => node.MayBootstrap).MinBy(static node => node.Node)!;
 
     /// <summary>
     /// Returns the initial members: one from each zone in turn, with low ordinals first. The result is shorter than requested if there are too few
     /// candidates.
     /// </summary>
-    public static PeerReport[] ChooseInitialMembers(IReadOnlyList<PeerReport> reports, int voterCount) =>
+    public static PeerDiscoveryReport[] ChooseInitialMembers(IReadOnlyList<PeerDiscoveryReport> reports, int voterCount) =>
     [
         .. reports.Where(static node => node.MayBootstrap).OrderBy(PreferenceRank)
             .GroupBy(static node => node.Zone).SelectMany(static zone => zone.Index())
@@ -40,7 +40,7 @@ internal static class BootstrapPolicy
     ];
 
     /// <summary>Creates the configuration for the first entry of a new cluster's log.</summary>
-    public static Configuration CreateProposal(PeerReport[] initialMembers, bool activatesFormats, long clusterIdentity)
+    public static Configuration CreateProposal(PeerDiscoveryReport[] initialMembers, bool activatesFormats, long clusterIdentity)
     {
         // Every build that supports discovery also supports identities, so no downgrade needs an older library format.
         LogFormat newestFormat = initialMembers.Select(static member => member.SupportedFormats.Max).Aggregate(LogFormat.Lower);
@@ -52,12 +52,12 @@ internal static class BootstrapPolicy
             incarnations: [.. initialMembers.Select(static member => new MemberIncarnation(member.Node, member.Incarnation))],
             addresses:
             [
-                .. initialMembers.Where(static member => member.Address.Length > 0)
-                    .Select(static member => new MemberAddress(member.Node, member.Address)),
+                .. initialMembers.Where(static member => member.AdvertisedAddress.Length > 0)
+                    .Select(static member => new MemberAddress(member.Node, member.AdvertisedAddress)),
             ],
             format: format)
         { Identity = clusterIdentity };
     }
 
-    private static (int Ordinal, long Id) PreferenceRank(PeerReport node) => (node.PodOrdinal ?? int.MaxValue, node.Node.Value);
+    private static (int Ordinal, long Id) PreferenceRank(PeerDiscoveryReport node) => (node.PodOrdinal ?? int.MaxValue, node.Node.Value);
 }

@@ -9,15 +9,15 @@ namespace RaftKv.Node.Discovery;
 internal sealed class Bootstrapper(PeerFinderOptions options, IPeerFinderHost host, PeerContactTable contacts, SplittableRandom random)
 {
     // How long to wait after the last new address before bootstrapping. Replicas that start together appear in discovery one after the other.
-    private const int StabilizationTicks = 10;
+    private const int WaitAfterNewAddressTicks = 10;
 
     private bool _hasBootstrapped;
 
-    /// <inheritdoc cref="PeerReport.BootstrapProposal"/>
+    /// <inheritdoc cref="PeerDiscoveryReport.BootstrapProposal"/>
     public Configuration? BoundProposal { get; private set; } = options.StoredProposalBinding?.BootstrapProposal;
 
     /// <summary>How many times this process has bound itself to a bootstrap proposal.</summary>
-    public int BindingCount { get; private set; }
+    public int ProposalBindingCount { get; private set; }
 
     /// <summary>Whether this node has bootstrapped, even if its log does not show that yet.</summary>
     public bool HasBootstrapped => _hasBootstrapped;
@@ -26,74 +26,76 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerFinderHost ho
     /// Called when another node has bootstrapped with a proposal. If this node is an initial member of that proposal, it bootstraps too, even if it
     /// is not bound to the proposal.
     /// </summary>
-    public void OnPeerBootstrapped(PeerReport ownReport, Configuration proposal)
+    public void OnPeerBootstrapped(PeerDiscoveryReport ownReport, Configuration proposal)
     {
         if (ownReport.IsVoterIn(proposal))
             Bootstrap(proposal);
     }
 
     /// <summary>Takes the next step, if any, and returns a description of what the node is waiting for.</summary>
-    public string Step(PeerReport ownReport, long now)
+    public string AdvanceBootstrap(PeerDiscoveryReport ownReport, long now)
     {
-        if (ownReport.BootstrapObjection.Length > 0)
-            return WaitReasonReporter.DescribeObjection(ownReport);
-        PeerContact[] unreachableContacts = [.. contacts.All.Where(static contact => contact.Response is null)];
+        if (ownReport.BootstrapVetoReason.Length > 0)
+            return DiscoveryWaitReasonReporter.DescribeBootstrapVeto(ownReport);
+        PeerContact[] unreachableContacts = [.. contacts.All.Where(static contact => contact.LastProbeResponse is null)];
         if (unreachableContacts.Length > 0)
         {
             return "It cannot bootstrap a cluster until these respond: "
-                + $"{PeerFormatter.FormatList(unreachableContacts, static peer => $"{peer.Address} ({peer.FailureReason})")}.";
+                + $"{DiscoveryLogFormatter.FormatList(unreachableContacts, static peer => $"{peer.Address} ({peer.ProbeFailureReason})")}.";
         }
-        PeerContact[] otherContacts = [.. contacts.All.Where(contact => contact.Response!.RunId != options.RunId)];
-        if (otherContacts.FirstOrDefault(static contact => contact.Response!.BootstrapObjection.Length > 0) is { } objectingPeer)
+        PeerContact[] otherContacts = [.. contacts.All.Where(contact => contact.LastProbeResponse!.ProcessRunId != options.ProcessRunId)];
+        if (otherContacts.FirstOrDefault(static contact => contact.LastProbeResponse!.BootstrapVetoReason.Length > 0) is { } objectingPeer)
             return $"It cannot bootstrap a cluster, because the replica at {objectingPeer.Address} objects: "
-                + $"{objectingPeer.Response!.BootstrapObjection}.";
+                + $"{objectingPeer.LastProbeResponse!.BootstrapVetoReason}.";
 
-        if (otherContacts.FirstOrDefault(contact => !contacts.IsReachable(contact.Response!)) is { } unreachablePeer)
-            return $"It cannot bootstrap a cluster yet. {WaitReasonReporter.DescribeUnreachable(unreachablePeer.Response!)}";
-        PeerReport[] reports = [.. otherContacts.Select(static contact => contact.Response!).Prepend(ownReport).DistinctBy(static node => node.Node)];
+        if (otherContacts.FirstOrDefault(contact => !contacts.IsAdvertisedAddressReachable(contact.LastProbeResponse!)) is { } unreachablePeer)
+            return $"It cannot bootstrap a cluster yet. {DiscoveryWaitReasonReporter.DescribeUnreachable(unreachablePeer.LastProbeResponse!)}";
+        PeerDiscoveryReport[] reports =
+            [.. otherContacts.Select(static contact => contact.LastProbeResponse!).Prepend(ownReport).DistinctBy(static node => node.Node)];
         if (BootstrapPolicy.BestProposal(reports) is not { } bestProposal)
             return Propose(ownReport, reports, now);
         if (bestProposal.Identity != BoundProposal?.Identity)
             BindToProposal(ownReport, bestProposal);
         PeerContact[] peersYetToAgree =
             [.. otherContacts.Where(
-                contact => contact.BindingCountAtResponse != BindingCount || contact.Response!.BootstrapProposal?.Identity != bestProposal.Identity)];
+                contact => contact.BindingCountAtResponse != ProposalBindingCount
+                    || contact.LastProbeResponse!.BootstrapProposal?.Identity != bestProposal.Identity)];
         if (peersYetToAgree.Length > 0)
             return $"It waits for these replicas to agree on the initial members: "
-                + $"{PeerFormatter.FormatList(peersYetToAgree, static peer => peer.Address)}.";
+                + $"{DiscoveryLogFormatter.FormatList(peersYetToAgree, static peer => peer.Address)}.";
         if (ownReport.IsVoterIn(bestProposal))
             Bootstrap(bestProposal);
         return "It waits for the initial members to elect a leader.";
     }
 
-    private string Propose(PeerReport ownReport, PeerReport[] reports, long now)
+    private string Propose(PeerDiscoveryReport ownReport, PeerDiscoveryReport[] reports, long now)
     {
-        PeerReport[] members = BootstrapPolicy.ChooseInitialMembers(reports, options.InitialVoterCount);
+        PeerDiscoveryReport[] members = BootstrapPolicy.ChooseInitialMembers(reports, options.InitialVoterCount);
         if (!options.MayBootstrap)
             return "It waits for a cluster to join, because MayFound is off and no known address has a cluster.";
         if (members.Length < options.InitialVoterCount)
         {
             return $"It waits for {options.InitialVoterCount - members.Length} more empty replicas to bootstrap a cluster, because Voters is "
                 + $"{options.InitialVoterCount}. Found so far: "
-                + $"{PeerFormatter.FormatList(members, member => member.Node == ownReport.Node ? "this replica" : member.Address)}.";
+                + $"{DiscoveryLogFormatter.FormatList(members, peer => peer.Node == ownReport.Node ? "this replica" : peer.AdvertisedAddress)}.";
         }
 
-        PeerReport proposer = BootstrapPolicy.ChooseProposer(reports);
+        PeerDiscoveryReport proposer = BootstrapPolicy.ChooseProposer(reports);
         if (proposer.Node != ownReport.Node)
-            return $"It waits for the replica at {proposer.Address} to propose the initial members.";
+            return $"It waits for the replica at {proposer.AdvertisedAddress} to propose the initial members.";
         // A list with an entry for each replica is complete. A single entry is usually a DNS name for all replicas, which may gain more addresses.
-        bool hasAllListedPeers = options.ListedPeerCount > 1 && reports.Length == options.ListedPeerCount;
-        if (!hasAllListedPeers && now - contacts.LastAddedAtTick < StabilizationTicks)
+        bool hasAllListedPeers = options.ConfiguredPeerCount > 1 && reports.Length == options.ConfiguredPeerCount;
+        if (!hasAllListedPeers && now - contacts.LastAddedAtTick < WaitAfterNewAddressTicks)
             return "It waits briefly for more replicas to appear.";
-        BindToProposal(ownReport, BootstrapPolicy.CreateProposal(members, options.ActivatesFormats, (long)random.NextUInt64() | 1));
+        BindToProposal(ownReport, BootstrapPolicy.CreateProposal(members, options.BootstrapsWithNewestFormat, (long)random.NextUInt64() | 1));
         return "It waits for the other replicas to agree on the initial members.";
     }
 
-    private void BindToProposal(PeerReport ownReport, Configuration proposal)
+    private void BindToProposal(PeerDiscoveryReport ownReport, Configuration proposal)
     {
         host.PersistProposalBinding(ownReport with { BootstrapProposal = proposal });
         BoundProposal = proposal;
-        BindingCount++;
+        ProposalBindingCount++;
         foreach (PeerContact contact in contacts.All)
             contact.IsProbeDue = true;
         host.Log(
@@ -112,5 +114,5 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerFinderHost ho
     }
 
     private static string DescribeMembers(Configuration proposal) =>
-        PeerFormatter.FormatList(proposal.Members(), member => PeerFormatter.FormatMember(member, proposal.AddressOf(member)));
+        DiscoveryLogFormatter.FormatList(proposal.Members(), member => DiscoveryLogFormatter.FormatMember(member, proposal.AddressOf(member)));
 }

@@ -16,12 +16,12 @@ internal sealed class DiscoveredReplicaTracker(long ownRunId, IPeerFinderHost ho
     // A name server that has not responded by then is considered down.
     private const int LookupTimeoutTicks = 10;
 
-    private long _lastLookupTick = PeerContact.NeverTick;
+    private long _lastLookupTick = PeerContact.DistantPastTick;
     private bool _isLookingUp;
     private bool _hasLookupFailed;
 
     /// <summary>Why discovery's result may be incomplete. Empty if nothing failed.</summary>
-    public string FailureReason { get; private set; } = "discovery has not responded yet";
+    public string LookupFailureReason { get; private set; } = "discovery has not responded yet";
 
     /// <summary>Starts a lookup, unless one is running or was started within the interval.</summary>
     public void StartLookupIfDue(long now, int intervalTicks)
@@ -29,41 +29,43 @@ internal sealed class DiscoveredReplicaTracker(long ownRunId, IPeerFinderHost ho
         if (_isLookingUp || now - _lastLookupTick < intervalTicks)
             return;
         (_isLookingUp, _lastLookupTick) = (true, now);
-        host.StartLookup();
+        host.StartDiscoveryLookup();
     }
 
     /// <inheritdoc cref="PeerFinder.OnLookupCompleted"/>
     public void OnLookupCompleted(IReadOnlyList<string> addresses, string failure, long now)
     {
-        FailureReason = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery returns no address" : "";
-        (_isLookingUp, _hasLookupFailed) = (false, FailureReason.Length > 0);
+        LookupFailureReason = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery returns no address" : "";
+        (_isLookingUp, _hasLookupFailed) = (false, LookupFailureReason.Length > 0);
         foreach (PeerContact contact in _hasLookupFailed ? [] : contacts.All)
-            contact.DiscoveredAtTick = PeerContact.NeverTick;
+            contact.DiscoveredAtTick = PeerContact.DistantPastTick;
         foreach (string address in addresses)
-            contacts.RecordSeen(address, now)?.DiscoveredAtTick = now;
+            contacts.RecordFirstHandAddress(address, now)?.DiscoveredAtTick = now;
     }
 
     /// <summary>Whether discovery fails, hangs, or returns only unresponsive addresses.</summary>
     public bool IsDiscoveryDown(long now) => _hasLookupFailed || (_isLookingUp && now - _lastLookupTick >= LookupTimeoutTicks)
-        || (ListedContacts(now).Any() && ListedContacts(now).All(static contact => contact.FailureStreak > 0));
+        || (ContactsInRecentLookups(now).Any() && ContactsInRecentLookups(now).All(static contact => contact.ProbeFailureStreak > 0));
 
     /// <summary>Whether discovery works but does not return this process.</summary>
-    public bool IsSelfUnlisted(long now) => !_hasLookupFailed && ListedContacts(now).Any()
-        && ListedContacts(now).All(contact => contact.Response is { } response ? response.RunId != ownRunId : contact.FailureStreak > 0);
+    public bool IsSelfMissingFromLookup(long now) => !_hasLookupFailed && ContactsInRecentLookups(now).Any()
+        && ContactsInRecentLookups(now).All(
+            contact => contact.LastProbeResponse is { } response ? response.ProcessRunId != ownRunId : contact.ProbeFailureStreak > 0);
 
     /// <summary>Records a node's address as reported by a replica that discovery leads to.</summary>
-    public void RecordReferral(NodeId node, string address, long now) => contacts.RecordMention(address, now)?.ReportedNode = (node, now);
+    public void RecordPeerReportedAddress(NodeId node, string address, long now) =>
+        contacts.RecordSecondHandAddress(address, now)?.ReportedNode = (node, now);
 
     /// <summary>Whether discovery leads to the given node at an address. If the node is null, any node at that address matches.</summary>
     public bool IsDiscovered(NodeId? node, string address, long now) => contacts.Find(address) is { } contact
-        && (IsListed(contact, now)
+        && (IsInRecentLookup(contact, now)
             || (now - contact.ReportedNode.At < ResultLifetimeTicks && contact.ReportedNode.Node == (node ?? contact.ReportedNode.Node)));
 
     /// <summary>Whether discovery leads to the sender of a probe, at any of its addresses.</summary>
-    public bool IsDiscovered(PeerReport sender, long now) => IsDiscovered(sender.Node, sender.Address, now)
-        || contacts.All.Any(contact => contact.IsDiscovered && contact.Response?.RunId == sender.RunId);
+    public bool IsDiscovered(PeerDiscoveryReport sender, long now) => IsDiscovered(sender.Node, sender.AdvertisedAddress, now)
+        || contacts.All.Any(contact => contact.IsFoundByOwnDiscovery && contact.LastProbeResponse?.ProcessRunId == sender.ProcessRunId);
 
-    private static bool IsListed(PeerContact contact, long now) => now - contact.DiscoveredAtTick < ResultLifetimeTicks;
+    private static bool IsInRecentLookup(PeerContact contact, long now) => now - contact.DiscoveredAtTick < ResultLifetimeTicks;
 
-    private IEnumerable<PeerContact> ListedContacts(long now) => contacts.All.Where(contact => IsListed(contact, now));
+    private IEnumerable<PeerContact> ContactsInRecentLookups(long now) => contacts.All.Where(contact => IsInRecentLookup(contact, now));
 }

@@ -12,10 +12,10 @@ internal interface IPeerFinderHost
     RaftStatus Status { get; }
 
     /// <summary>Whether the log or the state is being repaired, so that <see cref="Status"/> may show less than the node has.</summary>
-    bool IsRepairing { get; }
+    bool IsRepairingStorage { get; }
 
     /// <summary>Whether a configuration with an identity is known to be committed.</summary>
-    bool HasCommittedIdentity { get; }
+    bool IsClusterIdentityCommitted { get; }
 
     /// <summary>The node's incarnation.</summary>
     long Incarnation { get; }
@@ -24,29 +24,29 @@ internal interface IPeerFinderHost
     bool IsConnected(NodeId peer);
 
     /// <summary>Starts a discovery lookup, which ends with <see cref="PeerFinder.OnLookupCompleted"/>.</summary>
-    void StartLookup();
+    void StartDiscoveryLookup();
 
     /// <summary>Probes an address. Ends with <see cref="PeerFinder.OnProbeResponse"/> or <see cref="PeerFinder.OnProbeFailed"/>.</summary>
-    void SendProbe(string address, PeerReport request);
+    void SendProbe(string address, PeerDiscoveryReport request);
 
     /// <summary>Durably stores a report with its bootstrap proposal, replacing the previous one.</summary>
-    void PersistProposalBinding(PeerReport report);
+    void PersistProposalBinding(PeerDiscoveryReport report);
 
     /// <summary>Starts an empty log with the agreed configuration.</summary>
     void Bootstrap(Configuration proposal);
 
-    /// <summary>Submits a membership change to the local driver. Ends with <see cref="PeerFinder.OnChangeCompleted"/>.</summary>
+    /// <summary>Submits a membership change to the local driver. Ends with <see cref="PeerFinder.OnMembershipChangeCompleted"/>.</summary>
     void SubmitChange(MembershipChange change);
 
     /// <summary>Replaces the peers of the transport.</summary>
-    void SetPeers(IReadOnlyDictionary<NodeId, string> peers);
+    void SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers);
 
     /// <summary>Writes a line to the log.</summary>
     void Log(DiscoveryLogKind kind, string message);
 
     /// <summary>Probes have shown two nodes of different clusters. Called for each probe that shows it.</summary>
-    void ReportClusterMismatch(PeerReport first, PeerReport other);
+    void ReportClusterMismatch(PeerDiscoveryReport first, PeerDiscoveryReport other);
 
     /// <summary>A probe has shown another process with this node's ID. Called for each probe that shows it.</summary>
-    void ReportDuplicateNodeId(PeerReport other);
+    void ReportDuplicateNodeId(PeerDiscoveryReport other);
 }

@@ -9,17 +9,17 @@ internal sealed class LocalAddressTracker(PeerFinderOptions options)
 {
     private readonly SortedSet<string> _reachedAddresses = new(StringComparer.Ordinal);
     private string _guessedAddress = options.Address;
-    private string _confirmedAddress = options.IsAddressConfigured ? options.Address : "";
+    private string _confirmedReachableAddress = options.IsAddressConfigured ? options.Address : "";
     private string _natAddress = "";
 
     /// <summary>The address that reports advertise. If empty, the local address of each connection is used.</summary>
     public string AdvertisedAddress => _natAddress.Length > 0 ? _natAddress : options.Address;
 
     /// <summary>The address at which another replica has reached this one, or the configured address. Empty while there is neither.</summary>
-    public string ConfirmedAddress => _natAddress.Length > 0 ? _natAddress : _confirmedAddress;
+    public string ConfirmedReachableAddress => _natAddress.Length > 0 ? _natAddress : _confirmedReachableAddress;
 
     /// <summary>The best address that is known.</summary>
-    public string BestAddress => ConfirmedAddress.Length > 0 ? ConfirmedAddress : _guessedAddress;
+    public string ConfirmedOrGuessedAddress => ConfirmedReachableAddress.Length > 0 ? ConfirmedReachableAddress : _guessedAddress;
 
     /// <summary>
     /// Records a connection's local address. If the replica has probed itself, that may be a loopback or bridge address, so it is only a fallback.
@@ -31,23 +31,24 @@ internal sealed class LocalAddressTracker(PeerFinderOptions options)
     }
 
     /// <summary>Another replica's probe has arrived at a local address.</summary>
-    public void OnProbeReceived(ProbeRoute? route, string localAddress)
+    public void OnProbeReceived(ProbeDiscoveryInfo? route, string localAddress)
     {
         RecordLocalAddress(localAddress, isToSelf: false);
         if (options.IsAddressConfigured)
             return;
-        if (route is { DialedAddress.Length: > 0 } && route.RunIdBehindNat == options.RunId)
+        if (route is { DialedAddress.Length: > 0 } && route.RunIdBehindNat == options.ProcessRunId)
             _natAddress = route.DialedAddress;
 
         // Only a new address replaces the last one, so that a machine with several addresses does not flap between them.
         bool isDirect = route is null || route.DialedAddress == localAddress;
-        if (isDirect && (_confirmedAddress.Length == 0 || !IsLoopback(localAddress)) && _reachedAddresses.Count < PeerContactTable.CountMax
+        if (isDirect && (_confirmedReachableAddress.Length == 0 || !IsLoopback(localAddress))
+            && _reachedAddresses.Count < PeerContactTable.AddressCountMax
             && _reachedAddresses.Add(localAddress))
-            _confirmedAddress = localAddress;
+            _confirmedReachableAddress = localAddress;
     }
 
     /// <summary>Called when another process has responded at an address, which is therefore not this replica's.</summary>
-    public void Invalidate(string address)
+    public void ForgetForeignAddress(string address)
     {
         if (address == _natAddress)
             _natAddress = "";

@@ -14,17 +14,17 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
 
     private readonly SortedList<NodeId, (string Address, long At)> _joinRequests = [];
     private bool _isChangeInFlight;
-    private long _lastFailureTick = PeerContact.NeverTick;
+    private long _lastFailureTick = PeerContact.DistantPastTick;
 
     /// <summary>Records a join request from a non-member that has been reached at its address.</summary>
-    public void RecordJoinRequest(PeerReport joiner, long nowTick)
+    public void RecordJoinRequest(PeerDiscoveryReport joiner, long nowTick)
     {
-        if (joiner.Address.Length > 0 && _joinRequests.Count < PeerContactTable.CountMax)
-            _joinRequests[joiner.Node] = (joiner.Address, nowTick);
+        if (joiner.AdvertisedAddress.Length > 0 && _joinRequests.Count < PeerContactTable.AddressCountMax)
+            _joinRequests[joiner.Node] = (joiner.AdvertisedAddress, nowTick);
     }
 
     public void OnChangeCompleted(bool succeeded, long nowTick) =>
-        (_isChangeInFlight, _lastFailureTick) = (false, succeeded ? PeerContact.NeverTick : nowTick);
+        (_isChangeInFlight, _lastFailureTick) = (false, succeeded ? PeerContact.DistantPastTick : nowTick);
 
     public void Step(RaftStatus status, string ownAddress, long nowTick)
     {
@@ -44,7 +44,8 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
             if (members.IsMember(node) || nowTick - requestTick >= JoinRequestLifetimeTicks)
                 continue;
             SubmitChange(
-                MembershipChange.AdmitAsLearner(node, address), $"Adding {PeerFormatter.FormatMember(node, address)} as a learner at its request.");
+                MembershipChange.AdmitAsLearner(node, address),
+                $"Adding {DiscoveryLogFormatter.FormatMember(node, address)} as a learner at its request.");
             return true;
         }
 
@@ -55,7 +56,7 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
     {
         foreach (NodeId member in members.Members())
         {
-            if (member != self && host.IsConnected(member) && TryUpdateAddress(member, connections.AddressOf(member), members))
+            if (member != self && host.IsConnected(member) && TryUpdateAddress(member, connections.DialAddressOf(member), members))
                 return;
         }
     }

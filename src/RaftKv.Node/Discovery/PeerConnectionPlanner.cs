@@ -24,7 +24,7 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     private readonly SortedList<NodeId, (string Address, long At)> _seenAddresses = [];
 
     // Temporary peers, which the configuration does not require, each with the tick at which it expires.
-    private readonly SortedList<NodeId, long> _temporaryPeers = [];
+    private readonly SortedList<NodeId, long> _temporaryPeerExpiryTicks = [];
     private readonly SortedList<NodeId, string> _unverifiedAddresses =
         new(host.Status.Configuration.Addresses.ToArray().Where(entry => entry.Node != self).ToDictionary(
             entry => entry.Node, entry => entry.Address));
@@ -37,7 +37,7 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     private NodeId[] _requiredPeers = [];
 
     /// <summary>The peers that are not contacted, because their recorded addresses are not verified and no others are known.</summary>
-    public IEnumerable<KeyValuePair<NodeId, string>> SkippedPeers =>
+    public IEnumerable<KeyValuePair<NodeId, string>> SkippedUnverifiedPeers =>
         _unverifiedAddresses.Count == 0
             ? []
             : _unverifiedAddresses.Where(peer => _requiredPeers.Contains(peer.Key) && !_peerAddresses.ContainsKey(peer.Key));
@@ -46,7 +46,7 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     public IReadOnlyCollection<KeyValuePair<NodeId, string>> UnverifiedAddresses => _unverifiedAddresses;
 
     /// <summary>Whether a member's recorded address dates from before the start and is not verified.</summary>
-    public bool IsUnverified(NodeId member) => _unverifiedAddresses.ContainsKey(member);
+    public bool HasUnverifiedAddress(NodeId member) => _unverifiedAddresses.ContainsKey(member);
 
     /// <summary>Whether a peer is dialed at an address.</summary>
     public bool HasPeerAt(string address) => _peerAddresses.Any(peer => peer.Value == address && peer.Key != self);
@@ -62,15 +62,15 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     }
 
     /// <summary>Returns the address at which a peer is dialed, or null if the node is not a peer.</summary>
-    public string? AddressOf(NodeId peer) => _peerAddresses.GetValueOrDefault(peer);
+    public string? DialAddressOf(NodeId peer) => _peerAddresses.GetValueOrDefault(peer);
 
     /// <summary>Whether a connection to an address is open.</summary>
     public bool IsConnectedAt(string address) => _peerAddresses.Any(peer => peer.Value == address && host.IsConnected(peer.Key));
 
     /// <summary>A probe has reached a node of this deployment at an address.</summary>
-    public void RecordSeen(NodeId node, string address, long nowTick)
+    public void RecordSeenAtAddress(NodeId node, string address, long nowTick)
     {
-        if (node != self && address.Length > 0 && (_seenAddresses.Count < PeerContactTable.CountMax || _seenAddresses.ContainsKey(node)))
+        if (node != self && address.Length > 0 && (_seenAddresses.Count < PeerContactTable.AddressCountMax || _seenAddresses.ContainsKey(node)))
             _seenAddresses[node] = (address, nowTick);
     }
 
@@ -78,26 +78,26 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     public void AddTemporaryPeer(NodeId node, string address, long nowTick)
     {
         if (!_seenAddresses.ContainsKey(node))
-            RecordSeen(node, address, nowTick);
-        if (node != self && (_temporaryPeers.Count < TemporaryPeersMax || _temporaryPeers.ContainsKey(node)))
-            _temporaryPeers[node] = nowTick + SeenAddressLifetimeTicks;
+            RecordSeenAtAddress(node, address, nowTick);
+        if (node != self && (_temporaryPeerExpiryTicks.Count < TemporaryPeersMax || _temporaryPeerExpiryTicks.ContainsKey(node)))
+            _temporaryPeerExpiryTicks[node] = nowTick + SeenAddressLifetimeTicks;
     }
 
     /// <summary>Updates the transport's peers if they have changed.</summary>
-    public void Update(RaftStatus status, string ownAddress, long nowTick)
+    public void UpdateTransportPeers(RaftStatus status, string ownAddress, long nowTick)
     {
         Configuration members = status.Configuration;
         UpdateRequiredPeers(members, connectsToAll: members.IsVoter(self) || status.Role == Role.Leader, nowTick);
         if (status.Leader != NodeId.None && status.Leader != self && !_requiredPeers.Contains(status.Leader))
-            _temporaryPeers[status.Leader] = nowTick + SeenAddressLifetimeTicks;
+            _temporaryPeerExpiryTicks[status.Leader] = nowTick + SeenAddressLifetimeTicks;
         MarkVerifiedWhere((node, address) => members.AddressOf(node) != address || _seenAddresses.GetValueOrDefault(node).Address == address);
-        RemoveExpired(_temporaryPeers, until => until <= nowTick);
+        RemoveExpired(_temporaryPeerExpiryTicks, until => until <= nowTick);
         RemoveExpired(_seenAddresses, lastSeenAddress => nowTick - lastSeenAddress.At >= SeenAddressLifetimeTicks);
 
         _nextPeerAddresses.Clear();
-        foreach (NodeId peer in _temporaryPeers.Count == 0 ? _requiredPeers : [.. _requiredPeers, .. _temporaryPeers.Keys])
+        foreach (NodeId peer in _temporaryPeerExpiryTicks.Count == 0 ? _requiredPeers : [.. _requiredPeers, .. _temporaryPeerExpiryTicks.Keys])
         {
-            string? currentAddress = AddressOf(peer);
+            string? currentAddress = DialAddressOf(peer);
             string? address = currentAddress is not null && host.IsConnected(peer) ? currentAddress
                 : _seenAddresses.TryGetValue(peer, out (string Address, long At) lastSeenAddress) ? lastSeenAddress.Address
                 : _unverifiedAddresses.ContainsKey(peer) ? currentAddress
@@ -111,7 +111,7 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
         if (!HavePeersChanged())
             return;
         _peerAddresses = new(_nextPeerAddresses);
-        host.SetPeers(_peerAddresses);
+        host.SetTransportPeers(_peerAddresses);
     }
 
     private void UpdateRequiredPeers(Configuration members, bool connectsToAll, long nowTick)
@@ -120,7 +120,7 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
             return;
         NodeId[] requiredPeers = [.. members.Members().Where(member => member != self && (connectsToAll || members.IsVoter(member)))];
         foreach (NodeId removedPeer in _requiredPeers.Except(requiredPeers).Where(host.IsConnected))
-            _temporaryPeers[removedPeer] = nowTick + RemovedMemberLingerTicks;
+            _temporaryPeerExpiryTicks[removedPeer] = nowTick + RemovedMemberLingerTicks;
         (_requiredPeers, _requiredPeersCacheKey) = (requiredPeers, (members, connectsToAll));
     }
 

@@ -6,41 +6,43 @@ namespace RaftKv.Node.Discovery;
 internal sealed class PeerContact(string address)
 {
     /// <summary>A tick so far in the past that every timeout has expired.</summary>
-    public const long NeverTick = int.MinValue;
+    public const long DistantPastTick = int.MinValue;
 
     private long _runId;
     private long _previousRunId;
 
     public string Address { get; } = address;
 
-    /// <summary>When discovery last returned this address, or <see cref="NeverTick"/> if the last complete discovery result omitted it.</summary>
-    public long DiscoveredAtTick { get; set; } = NeverTick;
+    /// <summary>
+    /// When discovery last returned this address, or <see cref="DistantPastTick"/> if the last complete discovery result omitted it.
+    /// </summary>
+    public long DiscoveredAtTick { get; set; } = DistantPastTick;
 
     /// <summary>The node that a discovered replica has reported to be at this address, and when.</summary>
-    public (NodeId Node, long At) ReportedNode { get; set; } = (NodeId.None, NeverTick);
+    public (NodeId Node, long At) ReportedNode { get; set; } = (NodeId.None, DistantPastTick);
 
     /// <summary>The process that last advertised this address as its own.</summary>
     public long AdvertiserRunId { get; set; }
 
-    /// <summary>Whether this node's own discovery led to the node that sent <see cref="Response"/>.</summary>
-    public bool IsDiscovered { get; set; }
+    /// <summary>Whether this node's own discovery led to the node that sent <see cref="LastProbeResponse"/>.</summary>
+    public bool IsFoundByOwnDiscovery { get; set; }
 
     /// <summary>How many probes in a row one process has answered here.</summary>
-    public int SuccessStreak { get; private set; }
+    public int ProbeSuccessStreak { get; private set; }
 
     /// <summary>How many probes in a row have failed.</summary>
-    public int FailureStreak { get; private set; }
+    public int ProbeFailureStreak { get; private set; }
 
     /// <summary>Whether different processes take turns responding here, as behind a load balancer.</summary>
     public bool IsLoadBalanced { get; private set; }
 
     /// <summary>When discovery last returned this address, or a node there last made contact.</summary>
-    public long LastSeenAtTick { get; set; } = NeverTick;
+    public long LastSeenAtTick { get; set; } = DistantPastTick;
 
     /// <summary>When a configuration or another node last mentioned this address.</summary>
-    public long MentionedAtTick { get; set; } = NeverTick;
+    public long MentionedAtTick { get; set; } = DistantPastTick;
 
-    public long ProbedAtTick { get; set; } = NeverTick;
+    public long ProbedAtTick { get; set; } = DistantPastTick;
 
     public bool IsProbing { get; set; }
 
@@ -50,31 +52,34 @@ internal sealed class PeerContact(string address)
     /// <summary>How many times this node had bound itself to a proposal when it sent the last probe.</summary>
     public int BindingCountAtProbe { get; set; }
 
-    /// <summary>How many times this node had bound itself to a proposal when it sent the probe that <see cref="Response"/> responds to.</summary>
+    /// <summary>
+    /// How many times this node had bound itself to a proposal when it sent the probe that <see cref="LastProbeResponse"/> responds to.
+    /// </summary>
     public int BindingCountAtResponse { get; set; }
 
     /// <summary>The response to the last completed probe, or null if it failed.</summary>
-    public PeerReport? Response { get; set; }
+    public PeerDiscoveryReport? LastProbeResponse { get; set; }
 
     /// <summary>Why there is no response.</summary>
-    public string FailureReason { get; set; } = "no response yet";
+    public string ProbeFailureReason { get; set; } = "no response yet";
 
-    public void RecordResponse(PeerReport response)
+    public void RecordResponse(PeerDiscoveryReport response)
     {
-        if (response.RunId != _runId)
-            (IsLoadBalanced, _previousRunId, _runId, SuccessStreak) = (IsLoadBalanced || response.RunId == _previousRunId, _runId, response.RunId, 0);
-        (IsProbing, Response, BindingCountAtResponse, FailureStreak) = (false, response, BindingCountAtProbe, 0);
-        SuccessStreak++;
+        if (response.ProcessRunId != _runId)
+            (IsLoadBalanced, _previousRunId, _runId, ProbeSuccessStreak) =
+                (IsLoadBalanced || response.ProcessRunId == _previousRunId, _runId, response.ProcessRunId, 0);
+        (IsProbing, LastProbeResponse, BindingCountAtResponse, ProbeFailureStreak) = (false, response, BindingCountAtProbe, 0);
+        ProbeSuccessStreak++;
     }
 
     public void RecordFailure(string reason)
     {
-        (IsProbing, Response, FailureReason, SuccessStreak) = (false, null, reason.TrimEnd('.'), 0);
-        FailureStreak++;
+        (IsProbing, LastProbeResponse, ProbeFailureReason, ProbeSuccessStreak) = (false, null, reason.TrimEnd('.'), 0);
+        ProbeFailureStreak++;
     }
 
     /// <summary>Forgets the results of earlier probes and look-ups.</summary>
     public void Reset() =>
-        (Response, ProbedAtTick, SuccessStreak, FailureStreak, DiscoveredAtTick, ReportedNode) =
-            (null, NeverTick, 0, 0, NeverTick, (NodeId.None, NeverTick));
+        (LastProbeResponse, ProbedAtTick, ProbeSuccessStreak, ProbeFailureStreak, DiscoveredAtTick, ReportedNode) =
+            (null, DistantPastTick, 0, 0, DistantPastTick, (NodeId.None, DistantPastTick));
 }

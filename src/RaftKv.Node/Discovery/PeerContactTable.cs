@@ -7,10 +7,10 @@ namespace RaftKv.Node.Discovery;
 internal sealed class PeerContactTable
 {
     /// <summary>No real cluster has more addresses. Further ones are ignored, and no cluster is bootstrapped.</summary>
-    public const int CountMax = 1024;
+    public const int AddressCountMax = 1024;
 
     /// <summary>How long discovery may omit an address before a bootstrap stops waiting for it.</summary>
-    public const int RetentionTicks = 300;
+    public const int AddressRetentionTicks = 300;
 
     // Consecutive responses required before an address counts as translated. One lost probe must not make a replica advertise a load balancer.
     private const int NatSuccessStreakMin = 3;
@@ -20,7 +20,7 @@ internal sealed class PeerContactTable
 
     public IList<PeerContact> All => _contactsByAddress.Values;
 
-    public bool IsFull => _contactsByAddress.Count >= CountMax;
+    public bool IsFull => _contactsByAddress.Count >= AddressCountMax;
 
     /// <summary>When a new address was last added.</summary>
     public long LastAddedAtTick { get; private set; }
@@ -28,9 +28,9 @@ internal sealed class PeerContactTable
     public PeerContact? Find(string address) => _contactsByAddress.GetValueOrDefault(address);
 
     /// <summary>Records an address that is known first-hand: from discovery, or from the node at that address.</summary>
-    public PeerContact? RecordSeen(string address, long nowTick)
+    public PeerContact? RecordFirstHandAddress(string address, long nowTick)
     {
-        PeerContact? contact = RecordMention(address, nowTick);
+        PeerContact? contact = RecordSecondHandAddress(address, nowTick);
         contact?.LastSeenAtTick = nowTick;
         return contact;
     }
@@ -38,7 +38,7 @@ internal sealed class PeerContactTable
     /// <summary>
     /// Records an address that a configuration or another node has mentioned. Such addresses are not passed on, so that dead ones expire.
     /// </summary>
-    public PeerContact? RecordMention(string address, long nowTick)
+    public PeerContact? RecordSecondHandAddress(string address, long nowTick)
     {
         if (!_contactsByAddress.TryGetValue(address, out PeerContact? contact))
         {
@@ -55,18 +55,19 @@ internal sealed class PeerContactTable
     /// <summary>
     /// Records the address that a process advertises, and stops waiting for any unreachable address that the process advertised earlier.
     /// </summary>
-    public PeerContact? RecordAdvertised(PeerReport report, long nowTick)
+    public PeerContact? RecordAdvertisedAddress(PeerDiscoveryReport report, long nowTick)
     {
         foreach (PeerContact formerContact in All.Where(
-            entry => entry.AdvertiserRunId == report.RunId && entry.Address != report.Address && entry.FailureStreak > 0))
+            entry => entry.AdvertiserRunId == report.ProcessRunId && entry.Address != report.AdvertisedAddress && entry.ProbeFailureStreak > 0))
             formerContact.LastSeenAtTick = formerContact.DiscoveredAtTick;
-        PeerContact? contact = RecordSeen(report.Address, nowTick);
-        contact?.AdvertiserRunId = report.RunId;
+        PeerContact? contact = RecordFirstHandAddress(report.AdvertisedAddress, nowTick);
+        contact?.AdvertiserRunId = report.ProcessRunId;
         return contact;
     }
 
     /// <summary>Whether a probe has reached a process at the address that it advertises.</summary>
-    public bool IsReachable(PeerReport report) => Find(report.Address)?.Response?.RunId == report.RunId;
+    public bool IsAdvertisedAddressReachable(PeerDiscoveryReport report) =>
+        Find(report.AdvertisedAddress)?.LastProbeResponse?.ProcessRunId == report.ProcessRunId;
 
     /// <summary>
     /// Detects address translation, such as a published port. Returns the run number of the process that responds at the contact's address but not at
@@ -76,17 +77,17 @@ internal sealed class PeerContactTable
     /// A load balancer's address also differs from the advertised one. In that case the advertised address works, and the responding process changes.
     /// </remarks>
     public long FindRunIdBehindNat(PeerContact contact) =>
-        contact is { Response: { } response, SuccessStreak: >= NatSuccessStreakMin, IsLoadBalanced: false }
-            && Find(response.Address) is { } advertisedContact
-        && (advertisedContact.Response is { } advertisedResponse
-            ? advertisedResponse.RunId != response.RunId
-            : advertisedContact.FailureStreak >= NatFailureStreakMin) ? response.RunId : 0;
+        contact is { LastProbeResponse: { } response, ProbeSuccessStreak: >= NatSuccessStreakMin, IsLoadBalanced: false }
+            && Find(response.AdvertisedAddress) is { } advertisedContact
+        && (advertisedContact.LastProbeResponse is { } advertisedResponse
+            ? advertisedResponse.ProcessRunId != response.ProcessRunId
+            : advertisedContact.ProbeFailureStreak >= NatFailureStreakMin) ? response.ProcessRunId : 0;
 
     /// <summary>
     /// Returns the addresses that are known first-hand. This process's own address is omitted, because it may lead elsewhere from another machine.
     /// </summary>
-    public string[] SeenAddresses(long nowTick, long ownRunId) =>
-        [.. All.Where(contact => nowTick - contact.LastSeenAtTick < RetentionTicks && contact.Response?.RunId != ownRunId)
+    public string[] FirstHandAddresses(long nowTick, long ownRunId) =>
+        [.. All.Where(contact => nowTick - contact.LastSeenAtTick < AddressRetentionTicks && contact.LastProbeResponse?.ProcessRunId != ownRunId)
             .Select(static contact => contact.Address)];
 
     /// <summary>Forgets stale addresses, unless the last response from another address lists them.</summary>
@@ -94,11 +95,11 @@ internal sealed class PeerContactTable
     {
         PeerContact[] staleContacts =
             [.. All.Where(
-                contact => !contact.IsProbing && nowTick - contact.LastSeenAtTick >= RetentionTicks
+                contact => !contact.IsProbing && nowTick - contact.LastSeenAtTick >= AddressRetentionTicks
                     && nowTick - contact.MentionedAtTick >= mentionLifetimeTicks)];
         foreach (PeerContact contact in staleContacts)
         {
-            if (!All.Any(other => other != contact && other.Response?.KnownAddresses.Contains(contact.Address) == true))
+            if (!All.Any(other => other != contact && other.LastProbeResponse?.KnownAddresses.Contains(contact.Address) == true))
                 _contactsByAddress.Remove(contact.Address);
         }
     }

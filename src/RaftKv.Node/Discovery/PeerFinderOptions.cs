@@ -7,8 +7,8 @@ internal sealed class PeerFinderOptions
 {
     public required NodeId Self { get; init; }
 
-    /// <inheritdoc cref="PeerReport.RunId"/>
-    public required long RunId { get; init; }
+    /// <inheritdoc cref="PeerDiscoveryReport.ProcessRunId"/>
+    public required long ProcessRunId { get; init; }
 
     /// <summary>The number of initial members.</summary>
     public required int InitialVoterCount { get; init; }
@@ -16,7 +16,7 @@ internal sealed class PeerFinderOptions
     public required bool MayBootstrap { get; init; }
 
     /// <summary>The number of entries in the setting <c>Peers</c>, or 0 if the application provides the addresses.</summary>
-    public int ListedPeerCount { get; init; }
+    public int ConfiguredPeerCount { get; init; }
 
     public string? Zone { get; init; }
 
@@ -26,7 +26,7 @@ internal sealed class PeerFinderOptions
     public required LogFormatRange SupportedFormats { get; init; }
 
     /// <summary>Whether a new cluster starts with the newest command format that all initial members support, instead of the oldest.</summary>
-    public required bool ActivatesFormats { get; init; }
+    public required bool BootstrapsWithNewestFormat { get; init; }
 
     /// <summary>The address that the node listens on, or empty if it listens on all interfaces.</summary>
     public string Address { get; init; } = "";
@@ -35,5 +35,5 @@ internal sealed class PeerFinderOptions
     public bool IsAddressConfigured { get; init; }
 
     /// <summary>The last report passed to <see cref="IPeerFinderHost.PersistProposalBinding"/> in any run, or null.</summary>
-    public PeerReport? StoredProposalBinding { get; init; }
+    public PeerDiscoveryReport? StoredProposalBinding { get; init; }
 }

@@ -8,7 +8,7 @@ internal sealed class StaticPeerSource(IReadOnlyList<EndPoint> entries) : IPeerS
     public IReadOnlyList<EndPoint> Entries => entries;
 
     /// <summary>Whether all entries are loopback addresses.</summary>
-    public bool IsLoopback => entries.All(static entry => AsLoopback(entry) is not null);
+    public bool AreAllLoopback => entries.All(static entry => AsLoopback(entry) is not null);
 
     /// <summary>Parses a list that is separated by commas or semicolons. Returns null if it is invalid.</summary>
     public static StaticPeerSource? Parse(string text)
@@ -39,7 +39,7 @@ internal sealed class StaticPeerSource(IReadOnlyList<EndPoint> entries) : IPeerS
     /// no individual settings.
     /// </summary>
     /// <param name="wildcard">The wildcard address.</param>
-    public IEnumerable<IPEndPoint> ListenCandidates(IPAddress wildcard) => (IsLoopback
+    public IEnumerable<IPEndPoint> ListenCandidates(IPAddress wildcard) => (AreAllLoopback
         ? entries.Select(static entry => AsLoopback(entry)!)
         : entries.Select(entry => new IPEndPoint(wildcard, entry is IPEndPoint ip ? ip.Port : ((DnsEndPoint)entry).Port))).Distinct();
 

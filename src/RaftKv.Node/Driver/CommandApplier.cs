@@ -25,9 +25,9 @@ public sealed class CommandApplier(
     LogFormatRange? spoken = null,
     Action<LogPosition, ReadOnlyMemory<byte>, int>? attest = null) : ICommandResults
 {
-    private readonly List<Command> _commands = [];
+    private readonly List<Command> _batchCommands = [];
     private readonly List<long> _localRequestIds = [];
-    private readonly List<ReadOnlyMemory<byte>> _results = [];
+    private readonly List<ReadOnlyMemory<byte>> _batchResults = [];
     private ProposalResultList _proposalResults = [];
     private long _sessionId = session;
     private LogIndex _appliedIndex = applied;
@@ -42,12 +42,12 @@ public sealed class CommandApplier(
     public AppliedInput Apply(IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
         ArgumentNullException.ThrowIfNull(pages);
-        _proposalResults = SharedPool<ProposalResultList>.Rent();
+        _proposalResults = SharedObjectPool<ProposalResultList>.Rent();
         return ApplyAfter(LogIndex.Zero, pages);
     }
 
     /// <summary>Continues with the pages of the last call, after the machine has rejected a batch without changing anything.</summary>
-    internal AppliedInput Resume(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyAfter(_appliedIndex, pages);
+    internal AppliedInput ResumeAfterRejectedBatch(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyAfter(_appliedIndex, pages);
 
     private AppliedInput ApplyAfter(LogIndex lastApplied, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
@@ -83,16 +83,16 @@ public sealed class CommandApplier(
     /// <summary>Forgets the commands that were collected for the state machine.</summary>
     internal void DiscardBatch()
     {
-        _commands.Clear();
+        _batchCommands.Clear();
         _localRequestIds.Clear();
-        _results.Clear();
+        _batchResults.Clear();
     }
 
     void ICommandResults.Begin(int index) => _currentCommandIndex = index;
 
     bool ICommandResults.IsAwaited(int index) => _localRequestIds[index] != 0;
 
-    void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) => _results[index] = result;
+    void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) => _batchResults[index] = result;
 
     private void Add(Entry entry)
     {
@@ -103,29 +103,29 @@ public sealed class CommandApplier(
         if (entry.Kind != EntryKind.Command || entry.Payload.IsEmpty)
             return;
         if (!(spoken ?? LogFormatRange.First).Covers(_format))
-            throw StopReasons.FormatNotSupported(self, _format, spoken ?? LogFormatRange.First);
-        if (CommandEnvelope.TryReadAttestation(entry.Payload, out ReadOnlyMemory<byte> sliceStart))
+            throw NodeErrorFactory.FormatNotSupported(self, _format, spoken ?? LogFormatRange.First);
+        if (CommandEnvelopeCodec.TryReadDigestRequest(entry.Payload, out ReadOnlyMemory<byte> sliceStart))
         {
             RequestSliceDigest(entry.Position, sliceStart);
             return;
         }
-        if (!CommandEnvelope.TryReadHeader(entry.Payload.Span, out NodeId origin, out long originSessionId, out long requestId))
+        if (!CommandEnvelopeCodec.TryReadHeader(entry.Payload.Span, out NodeId origin, out long originSessionId, out long requestId))
         {
             throw new RaftKvException($"Entry {entry.Position} has a command version that this build does not support.", WriteOutcome.NotApplied)
             {
                 Error = RaftKvError.Faulted,
             };
         }
-        _commands.Add(new Command(entry.Position, entry.Payload[CommandEnvelope.HeaderBytes..], _format.Machine));
+        _batchCommands.Add(new Command(entry.Position, entry.Payload[CommandEnvelopeCodec.HeaderBytes..], _format.Machine));
         _localRequestIds.Add(origin == self && originSessionId == _sessionId ? requestId : 0);
-        _results.Add(default);
+        _batchResults.Add(default);
     }
 
     // Skips the slice unless the active format enables attestation. A log that was reset may lack the configuration that enabled it, and the format
     // to hash in is then unknown.
     private void RequestSliceDigest(LogPosition position, ReadOnlyMemory<byte> sliceStart)
     {
-        if (attest is null || _format.Library < LibraryFormatVersions.FirstWithAttestations)
+        if (attest is null || _format.Library < LibraryFormatVersions.FirstWithStateDigests)
             return;
         ApplyCommands();
         attest(position, sliceStart, _format.Machine);
@@ -134,12 +134,12 @@ public sealed class CommandApplier(
     // Applies all collected commands, and adds their results to those of the current call.
     private void ApplyCommands()
     {
-        if (_commands.Count == 0)
+        if (_batchCommands.Count == 0)
             return;
         _currentCommandIndex = -1;
         try
         {
-            machine.Apply(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_commands), this);
+            machine.Apply(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_batchCommands), this);
         }
         catch (Exception e)
         {
@@ -155,19 +155,19 @@ public sealed class CommandApplier(
     // A failed batch is not retried command by command to find the culprit, because only the state machine knows how much it has applied.
     private string DescribeBatch()
     {
-        if (_commands.Count == 1)
-            return $"entry {_commands[0].Position}";
-        if (_currentCommandIndex < 0 || _currentCommandIndex >= _commands.Count)
-            return $"the entries {_commands[0].Position} to {_commands[^1].Position}";
-        return $"entry {_commands[_currentCommandIndex].Position}, command {_currentCommandIndex + 1} of {_commands.Count} in its batch";
+        if (_batchCommands.Count == 1)
+            return $"entry {_batchCommands[0].Position}";
+        if (_currentCommandIndex < 0 || _currentCommandIndex >= _batchCommands.Count)
+            return $"the entries {_batchCommands[0].Position} to {_batchCommands[^1].Position}";
+        return $"entry {_batchCommands[_currentCommandIndex].Position}, command {_currentCommandIndex + 1} of {_batchCommands.Count} in its batch";
     }
 
     private void CollectResults()
     {
-        for (int i = 0; i < _commands.Count; i++)
+        for (int i = 0; i < _batchCommands.Count; i++)
         {
             if (_localRequestIds[i] != 0)
-                _proposalResults.Add(new ProposalAnswer(_localRequestIds[i], new CommandResult(_commands[i].Position, _results[i])));
+                _proposalResults.Add(new ProposalAnswer(_localRequestIds[i], new CommandResult(_batchCommands[i].Position, _batchResults[i])));
         }
     }
 }

@@ -12,7 +12,7 @@ internal sealed class DriverComponents(DriverContext context, RaftStatus initial
     public MembershipManager Membership { get; } = new(context, initialStatus);
 
     /// <summary>The first election after the start.</summary>
-    public StartupElection StartupElection { get; } = new(context, context.Core.Term);
+    public StartupElectionTrigger StartupElection { get; } = new(context, context.Core.Term);
 
     /// <summary>Log retention and snapshots.</summary>
     public SnapshotAndRetentionCoordinator SnapshotCoordinator { get; } = new(context, initialStatus);
@@ -27,8 +27,8 @@ internal sealed class DriverComponents(DriverContext context, RaftStatus initial
     public MemberAutopilot Autopilot => field ??= new MemberAutopilot(context, Requests.LeadershipTransfers, Membership);
 
     /// <summary>Keeps this member running while other members that shut down need it for their quorum.</summary>
-    public ClusterShutdownCoordinator Shutdown => field ??= new ClusterShutdownCoordinator(context, Membership, Requests);
+    public ClusterShutdownCoordinator ShutdownCoordinator => field ??= new ClusterShutdownCoordinator(context, Membership, Requests);
 
     /// <summary>The repair that must finish before anything else is done, or null.</summary>
-    public RepairTask? ActiveRepair { get; set; }
+    public LogOrStateRepairTask? ActiveRepair { get; set; }
 }

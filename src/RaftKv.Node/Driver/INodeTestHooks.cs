@@ -18,8 +18,8 @@ internal interface INodeTestHooks
     void BeforePersist(Ready ready);
 
     /// <summary>Called when a worker has finished something, before its result is queued for the loop.</summary>
-    void BeforePost(NodeInput input);
+    void BeforeWorkerPostsInput(NodeInput input);
 
     /// <summary>Called before the driver handles an input.</summary>
-    void BeforeHandle(NodeInput input);
+    void BeforeDriverHandlesInput(NodeInput input);
 }

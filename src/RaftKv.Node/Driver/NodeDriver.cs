@@ -23,9 +23,9 @@ public sealed class NodeDriver
     private readonly DriverState _state;
     private readonly DriverContext _context;
     private readonly DriverComponents _components;
-    private readonly StopCoordinator _stopCoordinator;
+    private readonly MemberStopCoordinator _stopCoordinator;
     private readonly RepairCoordinator _repairCoordinator;
-    private readonly ReadyDispatcher _dispatcher;
+    private readonly RaftReadyDispatcher _dispatcher;
     private readonly ReadinessTracker _readiness;
 
     // Null if the transport retains messages after Send returns.
@@ -43,13 +43,13 @@ public sealed class NodeDriver
         (_core, _state) = (core, new DriverState(initialStatus));
         _context = new DriverContext(options, core, log, machine, transport, observer, _state);
         _components = new DriverComponents(_context, initialStatus);
-        _stopCoordinator = new StopCoordinator(_context, _components);
+        _stopCoordinator = new MemberStopCoordinator(_context, _components);
         _repairCoordinator = new RepairCoordinator(_context, _components, _stopCoordinator);
         _readiness = new ReadinessTracker(_context, _components, _stopCoordinator);
         _readyTracker = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
-        _dispatcher = new ReadyDispatcher(_context, _components, _readyTracker, _stopCoordinator);
+        _dispatcher = new RaftReadyDispatcher(_context, _components, _readyTracker, _stopCoordinator);
         options.MembersChanged?.Invoke(initialStatus.Configuration);
-        if (!_stopCoordinator.StopIfUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration))
+        if (!_stopCoordinator.StopIfFormatUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration))
             CampaignIfSoleVoter(initialStatus);
     }
 
@@ -60,16 +60,16 @@ public sealed class NodeDriver
     /// Whether the log is being repaired (<see cref="NodeDriverOptions.Damage"/>). Until that ends, the member rejects requests and takes no part in
     /// Raft.
     /// </summary>
-    public bool IsRepairing => _repairCoordinator.IsRepairing;
+    public bool IsRepairing => _repairCoordinator.IsRepairingLog;
 
     /// <summary>
     /// Whether the machine's state is damaged, or differs from the majority's. The member rejects requests, and takes no part in the protocol once
     /// another member leads, until it has installed another member's state. A damaged log is repaired first.
     /// </summary>
-    public bool IsRebuilding => _repairCoordinator.IsRebuilding;
+    public bool IsRebuilding => _repairCoordinator.IsRebuildingState;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
-    public bool IsStateDisputed => _components.DivergenceDetector.IsDisputed;
+    public bool IsStateDisputed => _components.DivergenceDetector.StatesDifferWithoutMajority;
 
     /// <summary>
     /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
@@ -83,11 +83,11 @@ public sealed class NodeDriver
     /// <summary>The cluster's health as reported by the leader, or null without a leader's report.</summary>
     public ClusterHealth? Health => StopReason is null && _components.ActiveRepair is null ? _components.Autopilot.Health : null;
 
-    /// <inheritdoc cref="StopCoordinator.IsHandedOver"/>
-    internal bool IsHandedOver => StopReason is not null || _stopCoordinator.IsHandedOver;
+    /// <inheritdoc cref="MemberStopCoordinator.HasHandedOverRoles"/>
+    internal bool HasHandedOverRoles => StopReason is not null || _stopCoordinator.HasHandedOverRoles;
 
-    /// <inheritdoc cref="ReadinessTracker.StallReason"/>
-    internal string? StallReason => _readiness.StallReason;
+    /// <inheritdoc cref="ReadinessTracker.ElectionStallReason"/>
+    internal string? ElectionStallReason => _readiness.ElectionStallReason;
 
     /// <summary>The last entry the machine has applied.</summary>
     public LogIndex Applied => _state.AppliedIndex;
@@ -150,18 +150,18 @@ public sealed class NodeDriver
             _stopCoordinator.Refuse(input, reason);
         else if (input is FaultInput fault)
             Stop(fault.Reason);
-        else if (input is DrainStartedInput drainStarted)
-            _stopCoordinator.Drain(drainStarted.GraceTicks);
-        else if (input is DrainCompletedInput drainCompleted)
+        else if (input is ApplicationDrainStartedInput drainStarted)
+            _stopCoordinator.OnDrainStarted(drainStarted.GraceTicks);
+        else if (input is ApplicationDrainedInput drainCompleted)
             _stopCoordinator.OnDrained(drainCompleted);
         else if (input is ShutdownTimeoutInput)
-            _components.Shutdown.EndGracePeriod();
+            _components.ShutdownCoordinator.EndGracePeriod();
         else if (_components.ActiveRepair is { } repair)
             _repairCoordinator.Handle(input, repair);
-        else if (_components.DivergenceDetector.IsStateUntrusted && input is RequestInput or StateOpenedInput)
-            _stopCoordinator.Refuse(input, StopReasons.Rebuilding());
-        else if ((_stopCoordinator.IsStopRequested || _components.Shutdown.RefusesRequests) && input is RequestInput)
-            _stopCoordinator.Refuse(input, StopReasons.Stopping());
+        else if (_components.DivergenceDetector.IsStateDivergedOrCorrupt && input is RequestInput or StateOpenedInput)
+            _stopCoordinator.Refuse(input, NodeErrorFactory.RebuildingState());
+        else if ((_stopCoordinator.IsStopRequested || _components.ShutdownCoordinator.RefusesRequests) && input is RequestInput)
+            _stopCoordinator.Refuse(input, NodeErrorFactory.Stopping());
         else
             HandleWhileRunning(input);
     }
@@ -170,30 +170,30 @@ public sealed class NodeDriver
     public void Pump()
     {
         if (StopReason is null)
-            _stopCoordinator.AdvanceShutdown();
+            _stopCoordinator.AdvanceClusterShutdown();
         if (StopReason is not null || _components.SnapshotCoordinator.IsInstalling || _components.ActiveRepair is not null)
             return;
         _readyTracker?.ReturnCompletedToCore();
         do
         {
-            _components.Requests.Submit();
+            _components.Requests.SubmitToCore();
             while (StopReason is null && !_components.SnapshotCoordinator.IsInstalling && _core.HasReady)
                 _dispatcher.Dispatch(_core.TakeReady());
             if (_components.SnapshotCoordinator.IsInstalling)
                 return;
             _components.Requests.Proposals.CompleteCommitted(_core);
-            _components.Requests.CatchUp.CheckCaughtUp();
-            _components.Membership.ReportCommitted();
-            _components.Requests.MustResubmit |= _components.Membership.AdvanceRequests(_core) && _core.HasReady;
+            _components.Requests.CatchUpTracker.CheckCaughtUp();
+            _components.Membership.ReportCommittedChanges();
+            _components.Requests.MustResubmitToCore |= _components.Membership.AdvanceRequests(_core) && _core.HasReady;
             if (_stopCoordinator.IsStopRequested && StopReason is null)
-                _stopCoordinator.AdvanceStop();
+                _stopCoordinator.AdvanceGracefulStop();
         }
-        while (_components.Requests.MustResubmit && StopReason is null);
+        while (_components.Requests.MustResubmitToCore && StopReason is null);
         if (_readyTracker is not null && StopReason is null && !_core.HasReady)
-            _components.Requests.Proposals.ReclaimEnvelopes(_core, _readyTracker, Applied);
+            _components.Requests.Proposals.RecycleCommandBuffers(_core, _readyTracker, Applied);
         // A removed member stops only here, after its last messages to the others have been dispatched.
-        if (_components.Membership.IsRemoved(_core.Commit))
-            Stop(StopReasons.Removed(_context.Options.Self));
+        if (_components.Membership.IsSelfRemoved(_core.Commit))
+            Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
         _repairCoordinator.RebuildIfUntrusted();
     }
 
@@ -202,7 +202,7 @@ public sealed class NodeDriver
     public void Stop(RaftKvException reason)
     {
         ArgumentNullException.ThrowIfNull(reason);
-        _stopCoordinator.Stop(reason);
+        _stopCoordinator.StopImmediately(reason);
     }
 
     private void HandleWhileRunning(NodeInput input)
@@ -226,7 +226,7 @@ public sealed class NodeDriver
                 HandleAnnouncement(peerInput);
                 break;
             case ReportHeardInput peerInput when ShutdownAnnouncement.Decode(peerInput.Report.Span) is { } notice:
-                _components.Shutdown.OnAnnouncement(peerInput.From, notice);
+                _components.ShutdownCoordinator.OnAnnouncement(peerInput.From, notice);
                 break;
             case ReportHeardInput peerInput:
                 _components.Autopilot.OnReport(peerInput.From, peerInput.Report.Span);
@@ -243,7 +243,7 @@ public sealed class NodeDriver
                 break;
             case PeerUnreachableInput peer:
                 _unreachablePeers.Add(peer.Peer);
-                _components.Membership.BootstrapGate.MarkUnreachable(peer.Peer);
+                _components.Membership.DuplicateBootstrapGuard.MarkUnreachable(peer.Peer);
                 break;
             case PeerGoneInput peerGoneInput:
                 _core.ReportGone(peerGoneInput.Peer);
@@ -253,13 +253,13 @@ public sealed class NodeDriver
                     CampaignIfSoleVoter(_core.Status);
                 break;
             case StopInput:
-                _stopCoordinator.RequestStop();
+                _stopCoordinator.RequestGracefulStop();
                 break;
             case RepairHeardInput { Notice: var notice } peerInput:
                 HandleRepair(peerInput.From, notice);
                 break;
             case AttestedInput or AttestationHeardInput:
-                _repairCoordinator.HandleAttestation(input);
+                _repairCoordinator.HandleStateDigest(input);
                 break;
             case AppliedInput appliedInput:
                 HandleApplied(appliedInput);
@@ -267,7 +267,7 @@ public sealed class NodeDriver
             case InstallEndedInput:
                 HandleSnapshotInstalled();
                 break;
-            case StateFetchedInput fetchedSnapshot when _stopCoordinator.StopIfUnsupported(fetchedSnapshot.Description.Configuration):
+            case StateFetchedInput fetchedSnapshot when _stopCoordinator.StopIfFormatUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
             default:
                 _components.SnapshotCoordinator.Handle(input);
@@ -283,7 +283,7 @@ public sealed class NodeDriver
             return;
         }
         _components.Membership.OnMessageFrom(message.From);
-        _components.Requests.CatchUp.OnMessage(message);
+        _components.Requests.CatchUpTracker.OnMessage(message);
         _core.Receive(message);
         if (_context.Transport.HasPeerWithoutLeaseReads)
             _core.EndLease();
@@ -292,7 +292,7 @@ public sealed class NodeDriver
     private void HandleAnnouncement(MembersHeardInput peerInput)
     {
         if (_components.Membership.OnAnnouncement(peerInput.From, peerInput.Notice))
-            Stop(StopReasons.Removed(_context.Options.Self));
+            Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
         else if (_components.Membership.ShouldReportNotAdmitted(peerInput.Notice))
             _context.Observer.NotAdmitted(peerInput.Notice.Configuration);
     }
@@ -300,7 +300,7 @@ public sealed class NodeDriver
     private void HandleTick()
     {
         _state.CurrentTick++;
-        _components.Shutdown.Tick();
+        _components.ShutdownCoordinator.Tick();
         if (_components.SnapshotCoordinator.IsInstalling)
         {
             _components.Requests.FailExpired();
@@ -310,7 +310,7 @@ public sealed class NodeDriver
             _core.ReportUnreachable(peer);
         _unreachablePeers.Clear();
         _components.Membership.FormatTracker.Tick(_core, _context.Transport);
-        _components.Membership.BootstrapGate.Tick();
+        _components.Membership.DuplicateBootstrapGuard.Tick();
         _core.Tick();
         _components.StartupElection.Tick();
         _readiness.Tick();
@@ -318,7 +318,7 @@ public sealed class NodeDriver
         _components.Requests.FailExpired();
         _components.Requests.LeadershipTransfers.Tick(_state.CurrentTick, _core);
         _repairCoordinator.CheckForDamage();
-        if (_components.DivergenceDetector.IsStateUntrusted)
+        if (_components.DivergenceDetector.IsStateDivergedOrCorrupt)
             _components.Requests.LeadershipTransfers.AttemptTransfer(_core);
         _components.DivergenceDetector.Tick(ActiveFormat);
         _components.Membership.Tick(_state.CurrentTick, _core, _context.Transport);

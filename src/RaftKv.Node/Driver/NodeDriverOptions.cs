@@ -55,9 +55,9 @@ public sealed class NodeDriverOptions
     /// <summary>
     /// Returns whether a member's address accepts connections, but the member has not yet reported whether it has the group's data.
     /// </summary>
-    internal Func<NodeId, bool>? IsAwaitingResponse { get; init; }
+    internal Func<NodeId, bool>? IsAwaitingHasDataReport { get; init; }
 
-    /// <summary>Whether the member may start a <see cref="StartupElection"/>. The core must use pre-vote.</summary>
+    /// <summary>Whether the member may start a <see cref="StartupElectionTrigger"/>. The core must use pre-vote.</summary>
     internal bool CampaignsAtStartup { get; init; }
 
     /// <summary>The target number of voters for automatic membership. In that mode a removed member keeps running and is added again.</summary>
@@ -140,17 +140,17 @@ public sealed class NodeDriverOptions
     /// <summary>
     /// Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLowOnSpace"/> are then kept for other members.
     /// </summary>
-    internal Func<bool>? IsLowOnSpace { get; init; }
+    internal Func<bool>? IsNearSpaceShortage { get; init; }
 
-    /// <summary>How much log is kept for other members while <see cref="IsLowOnSpace"/>, in bytes.</summary>
+    /// <summary>How much log is kept for other members while <see cref="IsNearSpaceShortage"/>, in bytes.</summary>
     internal long LogBytesKeptWhenLowOnSpace { get; init; } = long.MaxValue;
 
-    /// <inheritdoc cref="IStoreStateMachine.Damage"/>
+    /// <inheritdoc cref="IStoreStateMachine.DetectedCorruption"/>
     internal Func<Storage.StorageCorruptException?>? GetStateDamage { get; init; }
 
     /// <summary>Whether <see cref="GetStateDamage"/> has failed a batch, so that nothing is applied until the state is replaced.</summary>
     internal Func<bool>? IsApplyHalted { get; init; }
 
     /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
-    internal string AppendOutages(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
+    internal string AppendOutageDescription(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
 }

@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Passes the core's events to the parts of the driver.</summary>
-internal sealed class RaftEventDispatcher(DriverContext context, DriverComponents components, StopCoordinator stopCoordinator)
+internal sealed class RaftEventDispatcher(DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator)
 {
     public void Dispatch(RaftEvent raftEvent)
     {
@@ -34,10 +34,10 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverComponent
             case MessageRefused { Status: ReceiveStatus.IndexPastEnd, Kind: MessageKind.Heartbeat }
                 when components.Membership.IsIncarnationRecorded(context.Options.Incarnation):
                 context.LogSink.Doubt();
-                stopCoordinator.Stop(StopReasons.LostAcknowledgedEntries(context.Options.Self));
+                stopCoordinator.StopImmediately(NodeErrorFactory.LostAcknowledgedEntries(context.Options.Self));
                 break;
             case CoreFaulted faulted:
-                stopCoordinator.Stop(new RaftKvException(
+                stopCoordinator.StopImmediately(new RaftKvException(
                     "The Raft core stopped, because this member's state contradicts a message that it received. A data directory was probably "
                     + $"copied, rolled back, or given to a member of another cluster: {faulted.Reason}", WriteOutcome.NotApplied)
                 {

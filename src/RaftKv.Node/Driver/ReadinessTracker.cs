@@ -7,22 +7,22 @@ namespace RaftKv.Node.Driver;
 /// Decides whether a member is ready, so that a rollout may stop the next one. A ready member serves requests, has caught up, and has its intended
 /// role.
 /// </summary>
-internal sealed class ReadinessTracker(DriverContext context, DriverComponents components, StopCoordinator stopCoordinator)
+internal sealed class ReadinessTracker(DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator)
 {
     // Election timeouts without a leader after which the reason is logged.
     private const int StallLogDelayElectionTimeouts = 3;
 
     private const string NoLeaderMessage = "The member has no leader.";
 
-    private readonly CatchUpTracker _catchUp = components.Requests.CatchUp;
+    private readonly CatchUpTracker _catchUpTracker = components.Requests.CatchUpTracker;
 
     // Stays true once set, so that a serving member does not become unready because it is about to be promoted.
-    private bool _hadIntendedRole;
+    private bool _hasEverHadIntendedRole;
     private string? _loggedStallReason;
     private string _noLeaderReason = NoLeaderMessage;
 
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
-    public string? StallReason { get; private set; }
+    public string? ElectionStallReason { get; private set; }
 
     /// <summary>Returns why the member is not ready, or null if it is. Cheap while the member is ready.</summary>
     public string? GetNotReadyReason()
@@ -35,35 +35,37 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return WitnessErrorText.Message;
         if (components.ActiveRepair is LogRepairTask)
             return "The member's damaged log is being repaired.";
-        if (components.ActiveRepair is not null || components.DivergenceDetector.IsStateUntrusted)
+        if (components.ActiveRepair is not null || components.DivergenceDetector.IsStateDivergedOrCorrupt)
             return "The member's state is being rebuilt from another member.";
-        if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
-            return StallReason ?? _noLeaderReason;
-        if (!_catchUp.IsCaughtUp || components.SnapshotCoordinator.IsInstalling)
+        if (context.State.Leader == NodeId.None || _catchUpTracker.HasLostLeader)
+            return ElectionStallReason ?? _noLeaderReason;
+        if (!_catchUpTracker.IsCaughtUp || components.SnapshotCoordinator.IsInstalling)
             return "The member is catching up with the leader.";
         if (!components.Membership.Configuration.IsMember(context.Options.Self))
             return "The member does not belong to the cluster.";
-        return (_hadIntendedRole = _hadIntendedRole || HasIntendedRole()) ? null : "The member has caught up, and waits to become a voter.";
+        return (_hasEverHadIntendedRole = _hasEverHadIntendedRole || HasIntendedRole())
+            ? null
+            : "The member has caught up, and waits to become a voter.";
     }
 
     public void Tick()
     {
         MembershipManager membership = components.Membership;
-        _catchUp.Tick();
-        if (_catchUp.LeaderlessTicks == 0)
+        _catchUpTracker.Tick();
+        if (_catchUpTracker.LeaderlessTicks == 0)
         {
             membership.WipedVoters.Clear();
-            (StallReason, _loggedStallReason, _noLeaderReason) = (null, null, NoLeaderMessage);
+            (ElectionStallReason, _loggedStallReason, _noLeaderReason) = (null, null, NoLeaderMessage);
             return;
         }
         // With peer discovery, the reason includes the peers that the replica waits for.
-        if (context.Options.Voters > 0 && (_catchUp.HasLostLeader || context.State.Leader == NodeId.None))
-            _noLeaderReason = context.Options.AppendOutages(NoLeaderMessage);
-        StallReason = membership.BootstrapGate.BlockedReason
-            ?? (_catchUp.IsIsolated ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
-        if (StallReason is not null && StallReason != _loggedStallReason
-            && _catchUp.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
-            context.Observer.Stalled(_loggedStallReason = StallReason);
+        if (context.Options.Voters > 0 && (_catchUpTracker.HasLostLeader || context.State.Leader == NodeId.None))
+            _noLeaderReason = context.Options.AppendOutageDescription(NoLeaderMessage);
+        ElectionStallReason = membership.DuplicateBootstrapGuard.BlockedReason
+            ?? (_catchUpTracker.IsLeaderlessBeyondElection ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
+        if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason
+            && _catchUpTracker.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
+            context.Observer.Stalled(_loggedStallReason = ElectionStallReason);
     }
 
     // Whether the committed configuration gives this member its intended role. Called only after catching up, so that the configuration is not older

@@ -5,21 +5,21 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Decides when to repair a damaged log or rebuild a diverged state, and routes inputs to the <see cref="RepairTask"/> while it runs. The member does
-/// nothing else meanwhile.
+/// Decides when to repair a damaged log or rebuild a diverged state, and routes inputs to the <see cref="LogOrStateRepairTask"/> while it runs. The
+/// member does nothing else meanwhile.
 /// </summary>
-internal sealed class RepairCoordinator(DriverContext context, DriverComponents components, StopCoordinator stopCoordinator)
+internal sealed class RepairCoordinator(DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator)
 {
     private readonly StateDivergenceDetector _divergenceDetector = components.DivergenceDetector;
     private bool _hasLoggedDamage;
 
     /// <summary>Whether the log is being repaired.</summary>
-    public bool IsRepairing => components.ActiveRepair is LogRepairTask { IsFinished: false };
+    public bool IsRepairingLog => components.ActiveRepair is LogRepairTask { IsFinished: false };
 
     /// <summary>Whether the state is untrusted and must be rebuilt. A damaged log is repaired first.</summary>
-    public bool IsRebuilding =>
-        components.ActiveRepair is StateRebuildTask { IsFinished: false } || _divergenceDetector.IsStateUntrusted
-            || (context.Options.IsDistrusted && IsRepairing);
+    public bool IsRebuildingState =>
+        components.ActiveRepair is StateRebuildTask { IsFinished: false } || _divergenceDetector.IsStateDivergedOrCorrupt
+            || (context.Options.IsDistrusted && IsRepairingLog);
 
     /// <summary>Whether the repair or rebuild has finished.</summary>
     public bool IsFinished => components.ActiveRepair is { IsFinished: true };
@@ -40,7 +40,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     }
 
     /// <summary>Handles an input during a repair or rebuild.</summary>
-    public void Handle(NodeInput input, RepairTask repair)
+    public void Handle(NodeInput input, LogOrStateRepairTask repair)
     {
         switch (input)
         {
@@ -58,28 +58,28 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
                 repair.OnPeerMessage(peerInput.From, peerInput.Notice);
                 break;
             case StopInput:
-                stopCoordinator.Stop(StopReasons.Stopped());
+                stopCoordinator.StopImmediately(NodeErrorFactory.Stopped());
                 break;
-            case StateFetchedInput fetchedSnapshot when stopCoordinator.StopIfUnsupported(fetchedSnapshot.Description.Configuration):
+            case StateFetchedInput fetchedSnapshot when stopCoordinator.StopIfFormatUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
             default:
                 if (!repair.Handle(input))
-                    stopCoordinator.Refuse(input, repair.RequestError);
+                    stopCoordinator.Refuse(input, repair.RequestRejectionError);
                 break;
         }
         if (repair.StopReason is { } stopReason)
-            stopCoordinator.Stop(stopReason);
+            stopCoordinator.StopImmediately(stopReason);
     }
 
     /// <summary>Handles a local or remote digest. The member stops serving requests if its state has diverged.</summary>
-    public void HandleAttestation(NodeInput input)
+    public void HandleStateDigest(NodeInput input)
     {
-        bool wasTrusted = !_divergenceDetector.IsStateUntrusted;
+        bool wasTrusted = !_divergenceDetector.IsStateDivergedOrCorrupt;
         if (input is AttestedInput localDigest)
             _divergenceDetector.OnLocalDigest(localDigest);
         else if (input is AttestationHeardInput peerInput)
             _divergenceDetector.OnPeerDigest(peerInput.From, peerInput.Notice);
-        if (wasTrusted && _divergenceDetector.IsStateUntrusted)
+        if (wasTrusted && _divergenceDetector.IsStateDivergedOrCorrupt)
             StopServing();
     }
 
@@ -89,9 +89,9 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     /// </summary>
     public void CheckForDamage()
     {
-        if (_divergenceDetector.IsStateUntrusted || context.Options.GetStateDamage?.Invoke() is not { } damage)
+        if (_divergenceDetector.IsStateDivergedOrCorrupt || context.Options.GetStateDamage?.Invoke() is not { } damage)
             return;
-        bool canRebuild = CanRebuild(components.Membership.Configuration, context.Options.Self);
+        bool canRebuild = HasOtherVoterWithData(components.Membership.Configuration, context.Options.Self);
         if (canRebuild || !_hasLoggedDamage)
             context.Observer.DamageReported(damage.Message, canRebuild);
         _hasLoggedDamage = true;
@@ -103,30 +103,30 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
         else if (context.Options.IsApplyHalted?.Invoke() == true)
         {
             // Stop: applying has halted, and the last other voter has left since the batch failed, so no rebuild is possible.
-            stopCoordinator.Stop(StopReasons.From(damage));
+            stopCoordinator.StopImmediately(NodeErrorFactory.FromWorkerException(damage));
         }
     }
 
     /// <summary>Whether another voter stores data, so that it can lead and provide a snapshot.</summary>
-    public static bool CanRebuild(Configuration members, NodeId self) =>
+    public static bool HasOtherVoterWithData(Configuration members, NodeId self) =>
         members.Members().Any(member => member != self && members.IsVoter(member) && !members.IsWitness(member));
 
     /// <summary>Begins to rebuild an untrusted state, unless this member is the leader.</summary>
     public void RebuildIfUntrusted()
     {
-        if (!_divergenceDetector.IsStateUntrusted || stopCoordinator.Reason is not null || context.State.Role == Role.Leader)
+        if (!_divergenceDetector.IsStateDivergedOrCorrupt || stopCoordinator.Reason is not null || context.State.Role == Role.Leader)
             return;
-        if (_divergenceDetector.RebuildCount >= Persistence.PersistedGroupState.RebuildCountMax)
+        if (_divergenceDetector.RebuildsSinceLastMatch >= Persistence.PersistedGroupState.RebuildCountMax)
         {
             context.LogSink.Distrust();
-            (NodeId self, int rebuildCount) = (context.Options.Self, _divergenceDetector.RebuildCount);
-            stopCoordinator.Stop(_divergenceDetector.DivergedSlice is { } slice
-                ? StopReasons.DivergesAgain(
+            (NodeId self, int rebuildCount) = (context.Options.Self, _divergenceDetector.RebuildsSinceLastMatch);
+            stopCoordinator.StopImmediately(_divergenceDetector.DivergedSlice is { } slice
+                ? NodeErrorFactory.StateKeepsDiverging(
                     self, slice.Position, StateDivergenceDetector.DescribeSlice(slice), isUnreadable: slice.Damage is not null, rebuildCount)
-                : StopReasons.DamagedAgain(self, _divergenceDetector.CorruptionError!, rebuildCount));
+                : NodeErrorFactory.StateRepeatedlyDamaged(self, _divergenceDetector.CorruptionError!, rebuildCount));
             return;
         }
-        stopCoordinator.FailRequests(StopReasons.Rebuilding());
+        stopCoordinator.FailRequests(NodeErrorFactory.RebuildingState());
         StateRebuildTask rebuild = CreateRebuildTask();
         components.ActiveRepair = rebuild;
         rebuild.Begin();
@@ -135,8 +135,8 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     // Fails the pending requests, which would otherwise use the untrusted state. A leader continues until another member takes over.
     private void StopServing()
     {
-        components.Requests.Proposals.FailAll(StopReasons.Rebuilding());
-        components.Requests.Reads.FailAll(StopReasons.Rebuilding());
+        components.Requests.Proposals.FailAll(NodeErrorFactory.RebuildingState());
+        components.Requests.Reads.FailAll(NodeErrorFactory.RebuildingState());
         components.Requests.LeadershipTransfers.AttemptTransfer(context.Core);
     }
 

@@ -11,29 +11,29 @@ namespace RaftKv.Node.Limits;
 internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memory)
 {
     /// <summary>The memory that a request uses in addition to its payload.</summary>
-    public const int OverheadBytes = 256;
+    public const int PerRequestOverheadBytes = 256;
 
-    private const int ScaleDenominator = 64;
-    private const int ScaleGrowthPerTick = 4;
+    private const int LimitFractionDenominator = 64;
+    private const int LimitFractionGrowthPerTick = 4;
 
     private long _inFlightBytes;
     private long _inFlightCount;
 
-    // The fraction of the limits that currently applies, in parts of ScaleDenominator.
-    private int _scaleNumerator = ScaleDenominator;
+    // The fraction of the limits that currently applies, in parts of LimitFractionDenominator.
+    private int _limitFractionNumerator = LimitFractionDenominator;
 
     /// <summary>The approximate number of requests in flight.</summary>
-    public long Count => Volatile.Read(ref _inFlightCount);
+    public long InFlightCount => Volatile.Read(ref _inFlightCount);
 
     public bool TryEnter(int payloadBytes)
     {
-        long bytes = OverheadBytes + payloadBytes;
-        int scaleNumerator = Volatile.Read(ref _scaleNumerator);
+        long bytes = PerRequestOverheadBytes + payloadBytes;
+        int scaleNumerator = Volatile.Read(ref _limitFractionNumerator);
         long count = Interlocked.Increment(ref _inFlightCount);
         long groupBytes = Interlocked.Add(ref _inFlightBytes, bytes);
         long freeBytes = memory.BytesMax - memory.UsedBytes;
         bool isWithinLimits = count == 1
-            || (count <= countMax * scaleNumerator / ScaleDenominator && groupBytes <= freeBytes / ScaleDenominator * scaleNumerator);
+            || (count <= countMax * scaleNumerator / LimitFractionDenominator && groupBytes <= freeBytes / LimitFractionDenominator * scaleNumerator);
         if (isWithinLimits && memory.TryReserve(bytes))
             return true;
         DecrementCounters(bytes);
@@ -42,16 +42,16 @@ internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memory)
 
     public void Leave(int payloadBytes)
     {
-        long bytes = OverheadBytes + payloadBytes;
+        long bytes = PerRequestOverheadBytes + payloadBytes;
         DecrementCounters(bytes);
         memory.Release(bytes);
     }
 
     /// <summary>Called once per tick. Shrinks the limits by a quarter while requests wait too long, and otherwise grows them again.</summary>
     public void AdjustLimits(bool isBacklogged) =>
-        Volatile.Write(ref _scaleNumerator, isBacklogged
-            ? Math.Max(1, _scaleNumerator * 3 / 4)
-            : Math.Min(ScaleDenominator, _scaleNumerator + ScaleGrowthPerTick));
+        Volatile.Write(ref _limitFractionNumerator, isBacklogged
+            ? Math.Max(1, _limitFractionNumerator * 3 / 4)
+            : Math.Min(LimitFractionDenominator, _limitFractionNumerator + LimitFractionGrowthPerTick));
 
     private void DecrementCounters(long bytes)
     {

@@ -17,13 +17,13 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
 {
     // Kept small, because every garbage collection copies the entries in memory: with 32 MiB, a busy node's pauses were eight times as long as with 1
     // MiB. A follower that is further behind is served from the log files, which are then still in the page cache.
-    private const long WindowBytesMax = 1024 * 1024;
+    private const long InMemoryLogWindowBytesMax = 1024 * 1024;
 
     // A group can hold twice its apply limit: the pages being applied, and as many bytes again that wait to be applied, in addition to its window.
-    private const int ApplyLimitFactor = 2;
+    private const int ApplyLimitsHeldPerGroup = 2;
 
     // The apply limit of a group that has the host to itself.
-    private readonly long _applyBytesMax = Math.Min(8 * 1024 * 1024, cachedBytesMax / 4 / ApplyLimitFactor);
+    private readonly long _singleGroupApplyBytesMax = Math.Min(8 * 1024 * 1024, cachedBytesMax / 4 / ApplyLimitsHeldPerGroup);
     private readonly MemoryQuota _cachedEntriesQuota = new(cachedBytesMax);
     private readonly MemoryQuota _unwrittenEntriesQuota = new(unwrittenBytesMax);
     private int _groupCount;
@@ -41,13 +41,13 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
     public long UnwrittenBytes => _unwrittenEntriesQuota.UsedBytes;
 
     /// <summary>Whether the disk's backlog is so large that no group accepts entries.</summary>
-    public bool IsFull => UnwrittenBytes >= SingleGroupUnwrittenBytesMax;
+    public bool IsWriteBacklogFull => UnwrittenBytes >= SingleGroupUnwrittenBytesMax;
 
     /// <summary>The unwritten bytes at which a sole group stops accepting entries.</summary>
     public long SingleGroupUnwrittenBytesMax => UnwrittenBytesMax - batchBytesMax;
 
     /// <summary>Whether any of the on-demand half is left.</summary>
-    public bool HasSharedCapacity => CachedBytes < cachedBytesMax / 2;
+    public bool HasSharedCacheCapacity => CachedBytes < cachedBytesMax / 2;
 
     public void OnGroupAdded() => Interlocked.Increment(ref _groupCount);
 
@@ -59,25 +59,25 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
     {
         int groupCount = Math.Max(1, Volatile.Read(ref _groupCount));
         long windowBytes = cachedBytesMax / 4 / groupCount;
-        long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyLimitFactor / groupCount);
+        long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyLimitsHeldPerGroup / groupCount);
         long freeBytes = cachedBytesMax / 2 - (CachedBytes - usage.CachedBytes);
         long unwrittenBytesAllowed = SingleGroupUnwrittenBytesMax - (UnwrittenBytes - usage.UnwrittenBytes);
         return new EntryLimits(
-            Math.Min(WindowBytesMax, windowBytes),
-            Math.Clamp(freeBytes / 2 / ApplyLimitFactor, minApplyBytes, Math.Max(minApplyBytes, _applyBytesMax)),
+            Math.Min(InMemoryLogWindowBytesMax, windowBytes),
+            Math.Clamp(freeBytes / 2 / ApplyLimitsHeldPerGroup, minApplyBytes, Math.Max(minApplyBytes, _singleGroupApplyBytesMax)),
             Math.Max(0, groupCount == 1 ? unwrittenBytesAllowed : unwrittenBytesAllowed / 2));
     }
 
     /// <summary>Whether a group's limit is lower than it would be without other groups.</summary>
-    public bool IsApplyLimitReduced(in EntryLimits limits) => limits.ApplyBytes < _applyBytesMax;
+    public bool IsApplyLimitReduced(in EntryLimits limits) => limits.ApplyBytes < _singleGroupApplyBytesMax;
 
     /// <summary>Updates a group's usage.</summary>
     public void UpdateUsage(ref GroupMemoryUsage usage, in GroupMemoryUsage currentUsage)
     {
         if (currentUsage.CachedBytes != usage.CachedBytes)
-            _cachedEntriesQuota.Reserve(currentUsage.CachedBytes - usage.CachedBytes);
+            _cachedEntriesQuota.ReserveIgnoringLimit(currentUsage.CachedBytes - usage.CachedBytes);
         if (currentUsage.UnwrittenBytes != usage.UnwrittenBytes)
-            _unwrittenEntriesQuota.Reserve(currentUsage.UnwrittenBytes - usage.UnwrittenBytes);
+            _unwrittenEntriesQuota.ReserveIgnoringLimit(currentUsage.UnwrittenBytes - usage.UnwrittenBytes);
         usage = currentUsage;
     }
 }

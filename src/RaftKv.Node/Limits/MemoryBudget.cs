@@ -12,14 +12,14 @@ namespace RaftKv.Node.Limits;
 internal sealed class MemoryBudget
 {
     // The shares are sixteenths of the budget.
-    private const int PartCount = 16;
+    private const int ShareDenominator = 16;
 
     /// <summary>Divides a budget.</summary>
     /// <param name="bytesMax">The budget.</param>
     /// <param name="payloadBytesMax">The longest payload.</param>
     public MemoryBudget(long bytesMax, int payloadBytesMax)
     {
-        long partBytes = bytesMax / PartCount;
+        long partBytes = bytesMax / ShareDenominator;
         RequestQuota = new MemoryQuota(4 * partBytes);
         SendQueuesBytesMax = 3 * partBytes;
         ReceivedMessageQuota = new MemoryQuota(2 * partBytes);

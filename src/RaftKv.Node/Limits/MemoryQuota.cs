@@ -29,7 +29,7 @@ internal sealed class MemoryQuota(long bytesMax)
     }
 
     /// <summary>Accounts for bytes that are already in use. The caller has ensured that they fit.</summary>
-    public void Reserve(long bytes) => Interlocked.Add(ref _usedBytes, bytes);
+    public void ReserveIgnoringLimit(long bytes) => Interlocked.Add(ref _usedBytes, bytes);
 
     public void Release(long bytes) => Interlocked.Add(ref _usedBytes, -bytes);
 }

@@ -10,7 +10,7 @@ internal interface IStoreStateMachine : IStateMachine
     /// Damage that any reader or writer has found in the state; null if there is none. <see cref="IMachineReceiver.Install"/> resets it to null, and
     /// works even after the damage has caused a batch to fail. The node reads it at every tick, so it must not block.
     /// </summary>
-    StorageCorruptException? Damage { get; }
+    StorageCorruptException? DetectedCorruption { get; }
 
     /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
     void AttachLogEraser(ILogEraser logEraser);

@@ -20,7 +20,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     // Held while the state changes or the application reads it.
     private readonly Lock _lock = new();
-    private CheckpointFiles? _files;
+    private CheckpointFileStore? _files;
     private long _bytesSinceCheckpoint;
     private bool _isStateIncomplete;
 
@@ -51,7 +51,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     bool IStateMachine.KeepsCommands => false;
 
-    private CheckpointFiles Files => _files ?? throw new InvalidOperationException(
+    private CheckpointFileStore Files => _files ?? throw new InvalidOperationException(
         $"{GetType().Name} has no directory. Pass it directly to RaftNode.StartAsync or NodeHost.StartGroupAsync, without a wrapper.");
 
     /// <summary>
@@ -99,7 +99,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     IMachineSnapshot ISnapshotMachine.OpenSnapshot()
     {
-        if (!Files.IsIntact)
+        if (!Files.HasReadableCheckpoint)
             WriteCheckpoint();
         return Files.OpenSnapshot();
     }
@@ -112,7 +112,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     {
         if (_files is not null || _isStateIncomplete)
             throw new InvalidOperationException($"This {GetType().Name} was already started. Create a new instance for each start.");
-        _files = new CheckpointFiles(directory, LoadCheckpoint);
+        _files = new CheckpointFileStore(directory, LoadCheckpoint);
     }
 
     /// <summary>Closes the directory. The state can still be read.</summary>
@@ -142,7 +142,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
         using Lock.Scope scope = _lock.EnterScope();
         try
         {
-            (Applied, Format, _bytesSinceCheckpoint) = (checkpoint.Header.Position, checkpoint.Header.Format, 0);
+            (Applied, Format, _bytesSinceCheckpoint) = (checkpoint.Header.Position, checkpoint.Header.MachineFormat, 0);
             Load(checkpoint);
             checkpoint.Verify();
         }

@@ -44,7 +44,7 @@ public sealed class EntryRepair
         // A log that does not support repair is discarded, like one that lost its tail.
         if (canPeersRepair && !canRepair && !Damage.IsDoubtful)
             Doubt();
-        return Damage.IsNone || canPeersRepair ? Damage : throw StopReasons.IrreparableLog(Damage.Places);
+        return Damage.IsNone || canPeersRepair ? Damage : throw NodeErrorFactory.IrreparableLog(Damage.Places);
     }
 
     /// <summary>Whether the group still has a quorum without the given members.</summary>
@@ -68,7 +68,7 @@ public sealed class EntryRepair
     /// <param name="machineApplied">The last command that the state machine has applied.</param>
     public RaftRestore RestoreMeanwhile(LogPosition machineApplied)
     {
-        LogPosition newBase = machineApplied.Index > _groupLog.State.BasePosition.Index ? machineApplied : _groupLog.State.BasePosition;
+        LogPosition newBase = machineApplied.Index > _groupLog.State.LogBasePosition.Index ? machineApplied : _groupLog.State.LogBasePosition;
         Term term = _groupLog.State.HardState.Term > newBase.Term ? _groupLog.State.HardState.Term : newBase.Term;
         return new RaftRestore
         {
@@ -116,7 +116,7 @@ public sealed class EntryRepair
             return false;
         try
         {
-            _groupLog.Release(machineDurable.Index, machineDurable);
+            _groupLog.ReleasePrefix(machineDurable.Index, machineDurable);
         }
         catch (Storage.StorageCorruptException)
         {
@@ -135,7 +135,7 @@ public sealed class EntryRepair
         (long firstIndex, long lastIndex, long anchorIndex) = (ask.Hole.First.Value, ask.Hole.Last.Value, ask.Hole.Anchor.Index.Value);
         (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
         List<WalEntry> walEntries = [];
-        bool hasEntries = firstIndex > _groupLog.State.BasePosition.Index.Value && firstIndex >= log.FirstIndex(walGroupId)
+        bool hasEntries = firstIndex > _groupLog.State.LogBasePosition.Index.Value && firstIndex >= log.FirstIndex(walGroupId)
             && anchorIndex <= log.LastIndex(walGroupId)
             && log.Tag(walGroupId, anchorIndex) == ask.Hole.Anchor.Term.Value;
         try
@@ -189,11 +189,11 @@ public sealed class EntryRepair
         Configuration emptyConfiguration = format is { } knownFormat ? new Configuration([], format: knownFormat) : Configuration.Empty;
         PersistedGroupState newState = new(new HardState(term, vote, machineApplied.Index), machineApplied, emptyConfiguration)
         {
-            Epoch = epoch,
+            LogIncarnationEpoch = epoch,
             NeedsStateRebuild = _groupLog.State.NeedsStateRebuild || format is null,
-            RebuildCount = _groupLog.State.RebuildCount,
+            RebuildsSinceLastMatch = _groupLog.State.RebuildsSinceLastMatch,
         };
-        _groupLog.MoveTo(WalGroupIdMapper.FindUnused(_groupLog.Log), newState);
+        _groupLog.RedirectToWalGroup(WalGroupIdMapper.FindUnusedReservedId(_groupLog.Log), newState);
         return damagedFileCopies;
     }
 }

@@ -33,7 +33,7 @@ public sealed class EntryStore
     }
 
     /// <summary>Whether nothing has ever been stored for the group.</summary>
-    public bool IsFresh => _groupLog.IsFresh;
+    public bool IsFresh => _groupLog.WasEmptyAtOpen;
 
     /// <summary>Detects and repairs damage in the group's log.</summary>
     public EntryRepair Repair { get; }
@@ -54,7 +54,7 @@ public sealed class EntryStore
     /// <param name="host">The process's incarnation.</param>
     public long Incarnation(long host)
     {
-        long incarnation = host ^ _groupLog.State.Epoch;
+        long incarnation = host ^ _groupLog.State.LogIncarnationEpoch;
         return incarnation == 0 ? host : incarnation;
     }
 
@@ -62,7 +62,7 @@ public sealed class EntryStore
     public Configuration Configuration => _groupLog.State.Configuration;
 
     /// <summary>The last entry that the log no longer holds, regardless of the state machine's position.</summary>
-    public LogPosition Base => _groupLog.State.BasePosition;
+    public LogPosition Base => _groupLog.State.LogBasePosition;
 
     /// <summary>The last durable entry.</summary>
     internal LogIndex LastIndex => new(_groupLog.Log.LastIndex(_groupLog.WalGroupId));
@@ -77,7 +77,7 @@ public sealed class EntryStore
     {
         Replacement.ResolvePendingInstall(machineApplied);
         (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
-        LogPosition basePosition = _groupLog.State.BasePosition;
+        LogPosition basePosition = _groupLog.State.LogBasePosition;
         // Finish releasing the log's prefix, in case a crash interrupted that.
         if (log.FirstIndex(walGroupId) <= basePosition.Index.Value)
             log.Release(walGroupId, basePosition.Index.Value);
@@ -111,7 +111,7 @@ public sealed class EntryStore
 
     /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
     /// <param name="self">The member.</param>
-    public LogIndex? AdmittedAt(NodeId self) => _groupLog.AdmittedAt(self);
+    public LogIndex? AdmittedAt(NodeId self) => _groupLog.LastCommittedConfigIndexWith(self);
 
     /// <summary>Makes the batches of some Readys durable, with one write and one flush.</summary>
     /// <param name="readys">In the order of their numbers.</param>
@@ -147,7 +147,7 @@ public sealed class EntryStore
                 state = state with { HardState = hardState };
             }
             Invariant.Check(persistRequest.Entries.IsEmpty
-                || (state.InstallingSnapshot is null && persistRequest.Entries.Span[0].Index > state.BasePosition.Index));
+                || (state.InstallingSnapshot is null && persistRequest.Entries.Span[0].Index > state.LogBasePosition.Index));
             state = state.AfterAppend(persistRequest.Entries.Span);
             foreach (Entry entry in persistRequest.Entries.Span)
                 batch.AddEntry(_groupLog.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
@@ -183,7 +183,7 @@ public sealed class EntryStore
     public LogPosition Release(LogIndex through)
     {
         LogPosition basePosition = new(new Term(_groupLog.Log.Tag(_groupLog.WalGroupId, through.Value)), through);
-        _groupLog.Release(through, basePosition);
+        _groupLog.ReleasePrefix(through, basePosition);
         return basePosition;
     }
 

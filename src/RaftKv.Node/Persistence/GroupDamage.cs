@@ -40,15 +40,15 @@ public sealed class GroupDamage
     {
         if (log.Recovery.Damage.Count == 0 && !state.MayHaveLostData)
             return None;
-        long firstIndex = Math.Max(log.FirstIndex(walGroupId), state.BasePosition.Index.Value + 1);
+        long firstIndex = Math.Max(log.FirstIndex(walGroupId), state.LogBasePosition.Index.Value + 1);
         long lastIndex = log.LastIndex(walGroupId);
-        bool lacksBeginning = lastIndex > state.BasePosition.Index.Value && firstIndex > state.BasePosition.Index.Value + 1;
+        bool lacksBeginning = lastIndex > state.LogBasePosition.Index.Value && firstIndex > state.LogBasePosition.Index.Value + 1;
         List<(long First, long Last)> missingRanges = FindMissingRanges(log, walGroupId, firstIndex, lastIndex);
         List<LogHole> holes = [];
         bool lacksEnd = false;
         foreach ((long firstMissingIndex, long lastMissingIndex) in missingRanges)
         {
-            if (AnchorOf(log, walGroupId, lastMissingIndex, lastIndex) is { } anchor)
+            if (FindKnownPositionAtHoleEnd(log, walGroupId, lastMissingIndex, lastIndex) is { } anchor)
                 holes.Add(new LogHole(new LogIndex(firstMissingIndex), new LogIndex(lastMissingIndex), anchor));
             else
                 lacksEnd = true;
@@ -56,11 +56,11 @@ public sealed class GroupDamage
         bool mayHaveLostData = state.MayHaveLostData || lacksBeginning || lacksEnd;
         if (holes.Count == 0 && !mayHaveLostData)
             return None;
-        LogIndex lastConfigurationIndex = state.ConfigurationIndexes.Length == 0 ? state.BasePosition.Index : state.ConfigurationIndexes[^1];
+        LogIndex lastConfigurationIndex = state.ConfigurationIndexes.Length == 0 ? state.LogBasePosition.Index : state.ConfigurationIndexes[^1];
         return new GroupDamage(holes, mayHaveLostData, lastConfigurationIndex, Describe(log, walGroupId, missingRanges, mayHaveLostData));
     }
 
-    private static LogPosition? AnchorOf(WriteAheadLog log, long walGroupId, long lastLostIndex, long lastIndex)
+    private static LogPosition? FindKnownPositionAtHoleEnd(WriteAheadLog log, long walGroupId, long lastLostIndex, long lastIndex)
     {
         for (long index = lastLostIndex; index <= Math.Min(lastLostIndex + 1, lastIndex); index++)
         {
@@ -112,7 +112,7 @@ public sealed class GroupDamage
     {
         List<string> lossDescriptions =
             [.. missingRanges.Select(range => range.First == range.Last ? $"entry {range.First}" : $"entries {range.First} to {range.Last}")];
-        if (LogDamageRecorder.WasPreviousLogLost(log) && log.State(walGroupId).IsEmpty)
+        if (LogDamageRecorder.WasPreviousLogQuarantined(log) && log.State(walGroupId).IsEmpty)
             return $"all entries of group {walGroupId} (the log could not be read and was set aside; its files end with .damaged)";
         if (mayHaveLostData)
             lossDescriptions.Add("possibly newer entries or the term and vote");

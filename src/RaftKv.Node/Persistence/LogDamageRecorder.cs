@@ -19,7 +19,7 @@ internal static class LogDamageRecorder
     /// <param name="epoch">A random number for this opening of the log.</param>
     /// <param name="hasQuarantinedFiles">Whether quarantined (renamed) log files still exist.</param>
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
-    public static void Write(WriteAheadLog log, long epoch, bool hasQuarantinedFiles)
+    public static void RecordPossibleDataLoss(WriteAheadLog log, long epoch, bool hasQuarantinedFiles)
     {
         bool isNewLog = log.Groups.Count == 0;
         WalBatch batch = new();
@@ -32,8 +32,8 @@ internal static class LogDamageRecorder
             if (state is { MayHaveLostData: false })
                 batch.SetState(group, (state with { MayHaveLostData = true }).Encode());
         }
-        bool isLogLost = hasQuarantinedFiles && (isNewLog || WasPreviousLogLost(log));
-        if (log.Recovery.MayLackGroups || isLogLost != WasPreviousLogLost(log))
+        bool isLogLost = hasQuarantinedFiles && (isNewLog || WasPreviousLogQuarantined(log));
+        if (log.Recovery.MayLackGroups || isLogLost != WasPreviousLogQuarantined(log))
         {
             Span<byte> marker = stackalloc byte[MarkerBytes];
             BinaryPrimitives.WriteInt64LittleEndian(marker, epoch);
@@ -44,7 +44,7 @@ internal static class LogDamageRecorder
     }
 
     /// <summary>Whether an earlier log was quarantined as unreadable. It may have contained a group that this log lacks.</summary>
-    internal static bool WasPreviousLogLost(WriteAheadLog log) =>
+    internal static bool WasPreviousLogQuarantined(WriteAheadLog log) =>
         log.State(MarkerWalGroupId) is { Length: MarkerBytes } marker && marker.Span[^1] == 1;
 
     /// <summary>Returns the epoch for a group that is not in the log. It changes after any damage that may have destroyed a whole group.</summary>

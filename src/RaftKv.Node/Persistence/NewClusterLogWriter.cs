@@ -47,7 +47,7 @@ internal sealed class NewClusterLogWriter(RaftGroupLog groupLog)
     /// <param name="position">The last entry that the state machine includes.</param>
     public void StartLogAfter(LogPosition position)
     {
-        groupLog.Write(groupLog.State with { HardState = new HardState(position.Term, NodeId.None, position.Index), BasePosition = position });
+        groupLog.Write(groupLog.State with { HardState = new HardState(position.Term, NodeId.None, position.Index), LogBasePosition = position });
         groupLog.Log.Release(groupLog.WalGroupId, position.Index.Value);
     }
 
@@ -56,17 +56,17 @@ internal sealed class NewClusterLogWriter(RaftGroupLog groupLog)
     public void AppendImportedLog(FormerLog importedLog)
     {
         WalBatch batch = new();
-        long term = Math.Max(importedLog.Term.Value, groupLog.State.BasePosition.Term.Value);
-        LogIndex lastIndex = groupLog.State.BasePosition.Index;
+        long term = Math.Max(importedLog.Term.Value, groupLog.State.LogBasePosition.Term.Value);
+        LogIndex lastIndex = groupLog.State.LogBasePosition.Index;
         foreach (Command command in importedLog.Commands)
         {
             Invariant.Check(command.Position.Index == lastIndex.Next);
             bool isEmpty = command.Payload.IsEmpty;
-            byte[] payload = isEmpty ? [] : new byte[CommandEnvelope.HeaderBytes + command.Payload.Length];
+            byte[] payload = isEmpty ? [] : new byte[CommandEnvelopeCodec.HeaderBytes + command.Payload.Length];
             if (!isEmpty)
             {
-                CommandEnvelope.CopyPayload(command.Payload.Span, payload);
-                CommandEnvelope.WriteHeader(payload, NodeId.None, sessionId: 0, requestId: 0);
+                CommandEnvelopeCodec.CopyPayloadAfterHeader(command.Payload.Span, payload);
+                CommandEnvelopeCodec.WriteHeader(payload, NodeId.None, sessionId: 0, requestId: 0);
             }
             EntryKind kind = isEmpty ? EntryKind.Noop : EntryKind.Command;
             batch.AddEntry(groupLog.WalGroupId, command.Position.Index.Value, command.Position.Term.Value, (byte)kind, payload);

@@ -43,18 +43,18 @@ internal static class OwnerOnlyFiles
     }
 
     /// <summary>Writes a small file atomically and durably.</summary>
-    public static void Write(string path, ReadOnlySpan<byte> content)
+    public static void WriteAtomically(string path, ReadOnlySpan<byte> content)
     {
         using (FileStream file = Create(path + ".new"))
         {
             file.Write(content);
             Flush(file);
         }
-        Move(path + ".new", path);
+        MoveDurably(path + ".new", path);
     }
 
     /// <summary>Durably renames a directory or a file. A file replaces an existing one.</summary>
-    public static void Move(string from, string to)
+    public static void MoveDurably(string from, string to)
     {
         if (Directory.Exists(from))
             RetryingFileOperations.MoveDirectory(from, to);

@@ -10,15 +10,15 @@ namespace RaftKv.Node.Persistence;
 /// </summary>
 internal sealed record PendingSnapshotInstall(LogPosition Position, Configuration Configuration)
 {
-    private const int FixedBytes = 16;
+    private const int FixedFieldsBytes = 16;
 
     public byte[] Encode()
     {
         byte[] configuration = ConfigurationCodec.Encode(Configuration);
-        byte[] bytes = new byte[FixedBytes + configuration.Length];
+        byte[] bytes = new byte[FixedFieldsBytes + configuration.Length];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, Position.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8), Position.Index.Value);
-        configuration.CopyTo(bytes, FixedBytes);
+        configuration.CopyTo(bytes, FixedFieldsBytes);
         return bytes;
     }
 
@@ -32,8 +32,8 @@ internal sealed record PendingSnapshotInstall(LogPosition Position, Configuratio
         remainingBytes = remainingBytes[sizeof(int)..];
         if (length == 0)
             return true;
-        if (length < FixedBytes || length > remainingBytes.Length
-            || !ConfigurationCodec.TryDecode(remainingBytes[FixedBytes..length], out Configuration configuration))
+        if (length < FixedFieldsBytes || length > remainingBytes.Length
+            || !ConfigurationCodec.TryDecode(remainingBytes[FixedFieldsBytes..length], out Configuration configuration))
         {
             return false;
         }

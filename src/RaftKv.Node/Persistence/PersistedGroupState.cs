@@ -20,10 +20,10 @@ namespace RaftKv.Node.Persistence;
 /// Numbers are little-endian. Version 1 had nothing between the base and its configuration. Versions 1 and 2 had no flags, epoch or
 /// "moved to". The log's own checksum covers the blob.
 /// </remarks>
-internal sealed record PersistedGroupState(HardState HardState, LogPosition BasePosition, Configuration Configuration)
+internal sealed record PersistedGroupState(HardState HardState, LogPosition LogBasePosition, Configuration Configuration)
 {
-    private const byte Version = 3;
-    private const int FixedBytes = 58;
+    private const byte EncodingVersion = 3;
+    private const int FixedFieldsBytes = 58;
     private const int RecoveryFieldsBytes = 17;
     private const int RaftFieldsBytes = 40;
     private const byte MayHaveLostDataFlag = 1;
@@ -46,13 +46,13 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
     public bool NeedsStateRebuild { get; init; }
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's. It saturates at a limit.</summary>
-    public int RebuildCount { get; init; }
+    public int RebuildsSinceLastMatch { get; init; }
 
     /// <summary>
     /// Distinguishes this log from an earlier one that was lost on the same disk. It is part of the incarnation that the group's messages carry. 0 if
     /// nothing was ever lost.
     /// </summary>
-    public long Epoch { get; init; }
+    public long LogIncarnationEpoch { get; init; }
 
     /// <summary>The number under which the group was restarted after its log was discarded, or 0 if it has not moved.</summary>
     public long MovedToWalGroupId { get; init; }
@@ -64,23 +64,23 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
     {
         byte[] encodedConfiguration = ConfigurationCodec.Encode(Configuration);
         byte[] encodedInstall = InstallingSnapshot?.Encode() ?? [];
-        int indexesOffset = FixedBytes + sizeof(int);
+        int indexesOffset = FixedFieldsBytes + sizeof(int);
         int installOffset = indexesOffset + ConfigurationIndexes.Length * sizeof(long);
         byte[] bytes = new byte[installOffset + sizeof(int) + encodedInstall.Length + encodedConfiguration.Length];
-        bytes[0] = Version;
+        bytes[0] = EncodingVersion;
         bytes[1] =
             (byte)((MayHaveLostData ? MayHaveLostDataFlag : 0) | (NeedsStateRebuild
                 ? NeedsStateRebuildFlag
-                : 0) | (RebuildCount << RebuildCountShift));
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Epoch);
+                : 0) | (RebuildsSinceLastMatch << RebuildCountShift));
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), LogIncarnationEpoch);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), MovedToWalGroupId);
         Span<byte> raftFields = bytes.AsSpan(1 + RecoveryFieldsBytes);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields, HardState.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields[8..], HardState.VotedFor.Value);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields[16..], HardState.Commit.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(raftFields[24..], BasePosition.Term.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(raftFields[32..], BasePosition.Index.Value);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedBytes), ConfigurationIndexes.Length);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[24..], LogBasePosition.Term.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[32..], LogBasePosition.Index.Value);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedFieldsBytes), ConfigurationIndexes.Length);
         for (int i = 0; i < ConfigurationIndexes.Length; i++)
             BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(indexesOffset + i * sizeof(long)), ConfigurationIndexes[i].Value);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(installOffset), encodedInstall.Length);
@@ -92,11 +92,11 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
     /// <summary>Returns null if the bytes are not a state blob of a known version.</summary>
     public static PersistedGroupState? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < FixedBytes - RecoveryFieldsBytes || bytes[0] is < 1 or > Version)
+        if (bytes.Length < FixedFieldsBytes - RecoveryFieldsBytes || bytes[0] is < 1 or > EncodingVersion)
             return null;
         byte version = bytes[0];
-        int recoveryFieldsBytes = version < Version ? 0 : RecoveryFieldsBytes;
-        if (bytes.Length < FixedBytes - RecoveryFieldsBytes + recoveryFieldsBytes || (recoveryFieldsBytes > 0 && bytes[1] > FlagsMax))
+        int recoveryFieldsBytes = version < EncodingVersion ? 0 : RecoveryFieldsBytes;
+        if (bytes.Length < FixedFieldsBytes - RecoveryFieldsBytes + recoveryFieldsBytes || (recoveryFieldsBytes > 0 && bytes[1] > FlagsMax))
             return null;
         ReadOnlySpan<byte> raftFields = bytes[(1 + recoveryFieldsBytes)..];
         ReadOnlySpan<byte> remainingBytes = raftFields[RaftFieldsBytes..];
@@ -120,8 +120,8 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition Base
             InstallingSnapshot = pendingInstall,
             MayHaveLostData = recoveryFieldsBytes > 0 && (bytes[1] & MayHaveLostDataFlag) != 0,
             NeedsStateRebuild = recoveryFieldsBytes > 0 && (bytes[1] & NeedsStateRebuildFlag) != 0,
-            RebuildCount = recoveryFieldsBytes > 0 ? bytes[1] >> RebuildCountShift : 0,
-            Epoch = recoveryFieldsBytes > 0 ? BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]) : 0,
+            RebuildsSinceLastMatch = recoveryFieldsBytes > 0 ? bytes[1] >> RebuildCountShift : 0,
+            LogIncarnationEpoch = recoveryFieldsBytes > 0 ? BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]) : 0,
             MovedToWalGroupId = recoveryFieldsBytes > 0 ? BinaryPrimitives.ReadInt64LittleEndian(bytes[10..]) : 0,
         };
     }

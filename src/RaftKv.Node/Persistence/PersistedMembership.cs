@@ -8,5 +8,5 @@ namespace RaftKv.Node.Persistence;
 internal sealed record PersistedMembership(IReadOnlyList<Configuration> Configurations, bool AreInitialMembers)
 {
     /// <summary>The last configuration, committed or not.</summary>
-    public Configuration Current => Configurations[^1];
+    public Configuration LatestConfiguration => Configurations[^1];
 }

@@ -16,16 +16,16 @@ internal sealed class RaftGroupLog
         Log = log;
         Id = WalGroupId = group.Value;
         ReadOnlyMemory<byte> encodedState = log.State(WalGroupId);
-        IsFresh = encodedState.IsEmpty;
-        State = IsFresh
+        WasEmptyAtOpen = encodedState.IsEmpty;
+        State = WasEmptyAtOpen
             ? new PersistedGroupState(default, LogPosition.Zero, initialConfiguration)
             {
-                Epoch = LogDamageRecorder.EpochForNewGroup(log),
-                MayHaveLostData = LogDamageRecorder.WasPreviousLogLost(log),
+                LogIncarnationEpoch = LogDamageRecorder.EpochForNewGroup(log),
+                MayHaveLostData = LogDamageRecorder.WasPreviousLogQuarantined(log),
             }
             : Decode(encodedState);
         if (State.MovedToWalGroupId != 0)
-            FollowRedirect(State.MovedToWalGroupId);
+            FollowWalGroupRedirect(State.MovedToWalGroupId);
         Damage = GroupDamage.Of(log, WalGroupId, State);
     }
 
@@ -41,7 +41,7 @@ internal sealed class RaftGroupLog
     public PersistedGroupState State { get; set; }
 
     /// <summary>Whether nothing was stored for the group when it was opened.</summary>
-    public bool IsFresh { get; }
+    public bool WasEmptyAtOpen { get; }
 
     /// <summary>The damage found by the last check.</summary>
     public GroupDamage Damage { get; private set; }
@@ -57,7 +57,7 @@ internal sealed class RaftGroupLog
     }
 
     /// <summary>Restarts the group under a new number, and stores a redirect to it under the group's ID.</summary>
-    public void MoveTo(long walGroupId, PersistedGroupState state)
+    public void RedirectToWalGroup(long walGroupId, PersistedGroupState state)
     {
         long previousWalGroupId = WalGroupId;
         _batch.Clear();
@@ -69,14 +69,14 @@ internal sealed class RaftGroupLog
     }
 
     /// <summary>The last entry that is known to carry a configuration, or the base.</summary>
-    public LogIndex LastConfigurationIndex => State.ConfigurationIndexes.Length == 0 ? State.BasePosition.Index : State.ConfigurationIndexes[^1];
+    public LogIndex LastConfigurationIndex => State.ConfigurationIndexes.Length == 0 ? State.LogBasePosition.Index : State.ConfigurationIndexes[^1];
 
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
-    public void Release(LogIndex through, LogPosition newBase)
+    public void ReleasePrefix(LogIndex through, LogPosition newBase)
     {
         Write(State with
         {
-            BasePosition = newBase,
+            LogBasePosition = newBase,
             Configuration = ConfigurationAt(through),
             ConfigurationIndexes = [.. State.ConfigurationIndexes.Where(index => index > through)],
         });
@@ -114,10 +114,10 @@ internal sealed class RaftGroupLog
         LogIndex index = position.Index;
         if (index == LogIndex.Zero)
             return LogFormat.First;
-        if (index < State.BasePosition.Index || index.Value > Math.Max(State.BasePosition.Index.Value, Log.LastIndex(WalGroupId)))
+        if (index < State.LogBasePosition.Index || index.Value > Math.Max(State.LogBasePosition.Index.Value, Log.LastIndex(WalGroupId)))
             return null;
         // If the latest stored state is lost, the surviving one may predate an entry that raised the format, so scan the entries.
-        return Damage.IsDoubtful && index > State.BasePosition.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
+        return Damage.IsDoubtful && index > State.LogBasePosition.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
     }
 
     /// <summary>Returns the members of the last configuration, committed or not, or null if it has none.</summary>
@@ -127,7 +127,7 @@ internal sealed class RaftGroupLog
         Configuration currentConfiguration = configurations[^1];
         if (currentConfiguration.Members() is not [var firstMember, ..] members)
             return null;
-        bool hasFullLog = State.BasePosition.Index == LogIndex.Zero;
+        bool hasFullLog = State.LogBasePosition.Index == LogIndex.Zero;
         bool areInitialMembers = currentConfiguration.Identity != 0
             ? !currentConfiguration.HasChanged
             : hasFullLog && Array.TrueForAll(configurations, configuration => configuration.Members().AsSpan().SequenceEqual(members));
@@ -137,7 +137,7 @@ internal sealed class RaftGroupLog
     }
 
     /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
-    public LogIndex? AdmittedAt(NodeId member)
+    public LogIndex? LastCommittedConfigIndexWith(NodeId member)
     {
         for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
@@ -146,8 +146,8 @@ internal sealed class RaftGroupLog
                 return index;
         }
         // An initial member counts as admitted only once it has received an entry. Before that, it may never have belonged to the group.
-        bool hasEntries = State.BasePosition.Index > LogIndex.Zero || Log.LastIndex(WalGroupId) > 0;
-        return hasEntries && State.Configuration.IsMember(member) ? State.BasePosition.Index : null;
+        bool hasEntries = State.LogBasePosition.Index > LogIndex.Zero || Log.LastIndex(WalGroupId) > 0;
+        return hasEntries && State.Configuration.IsMember(member) ? State.LogBasePosition.Index : null;
     }
 
     /// <summary>
@@ -155,7 +155,7 @@ internal sealed class RaftGroupLog
     /// </summary>
     public bool IsRemoved(NodeId member, LogIndex commitIndex)
     {
-        if (AdmittedAt(member) is null)
+        if (LastCommittedConfigIndexWith(member) is null)
             return false;
         for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
@@ -175,7 +175,7 @@ internal sealed class RaftGroupLog
         ?? throw DamagedLogError("The Raft state in the log was written by an unsupported version of RaftKv.");
 
     // Follows a redirect to the group's new number. If the redirect may have lost data (IsDoubtful), the group is marked the same way.
-    private void FollowRedirect(long walGroupId)
+    private void FollowWalGroupRedirect(long walGroupId)
     {
         bool mayHaveLostData = State.MayHaveLostData;
         ReadOnlyMemory<byte> encodedState = Log.State(walGroupId);
@@ -207,7 +207,7 @@ internal sealed class RaftGroupLog
 
     private LogFormat? ReadFormatAt(LogPosition position)
     {
-        long configurationIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= position.Index, State.BasePosition.Index).Value;
+        long configurationIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= position.Index, State.LogBasePosition.Index).Value;
         if (Log.FirstIndex(WalGroupId) > configurationIndex + 1 || Log.Tag(WalGroupId, position.Index.Value) != position.Term.Value
             || TryConfigurationAt(position.Index) is not { } configuration)
         {

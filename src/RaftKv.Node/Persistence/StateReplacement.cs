@@ -21,7 +21,7 @@ public sealed class StateReplacement
     public bool IsDistrusted => _groupLog.State.NeedsStateRebuild;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's, up to three.</summary>
-    public int Rebuilds => _groupLog.State.RebuildCount;
+    public int Rebuilds => _groupLog.State.RebuildsSinceLastMatch;
 
     /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
     internal bool IsInstalling => _groupLog.State.InstallingSnapshot is not null;
@@ -31,7 +31,7 @@ public sealed class StateReplacement
     public bool IsPossible(NodeId self)
     {
         Configuration members = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
-        return (_groupLog.Damage.IsNone && _groupLog.State.BasePosition == LogPosition.Zero)
+        return (_groupLog.Damage.IsNone && _groupLog.State.LogBasePosition == LogPosition.Zero)
             || members.Members().Any(member => member != self && !members.IsWitness(member));
     }
 
@@ -43,7 +43,7 @@ public sealed class StateReplacement
             _groupLog.Write(_groupLog.State with
             {
                 NeedsStateRebuild = true,
-                RebuildCount = Math.Min(_groupLog.State.RebuildCount + 1, PersistedGroupState.RebuildCountMax),
+                RebuildsSinceLastMatch = Math.Min(_groupLog.State.RebuildsSinceLastMatch + 1, PersistedGroupState.RebuildCountMax),
             });
         }
     }
@@ -51,8 +51,8 @@ public sealed class StateReplacement
     /// <summary>Resets the count of rebuilds, because the whole state has matched the majority's.</summary>
     public void Trust()
     {
-        if (_groupLog.State.RebuildCount > 0)
-            _groupLog.Write(_groupLog.State with { RebuildCount = 0 });
+        if (_groupLog.State.RebuildsSinceLastMatch > 0)
+            _groupLog.Write(_groupLog.State with { RebuildsSinceLastMatch = 0 });
     }
 
     /// <summary>Durably records that a snapshot is about to be installed. Nothing else may be written until <see cref="End"/>.</summary>
@@ -74,7 +74,7 @@ public sealed class StateReplacement
             ?? throw new InvalidOperationException("The snapshot installation cannot be completed, because none is in progress.");
         (LogPosition position, long index) = (install.Position, install.Position.Index.Value);
         (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
-        bool logContainsPosition = position == _groupLog.State.BasePosition
+        bool logContainsPosition = position == _groupLog.State.LogBasePosition
             || (index >= log.FirstIndex(walGroupId) && index <= log.LastIndex(walGroupId) && log.Tag(walGroupId, index) == position.Term.Value);
         LogIndex[] laterConfigurationIndexes =
             [.. _groupLog.State.ConfigurationIndexes.Where(entry => logContainsPosition && entry > position.Index)];
@@ -89,7 +89,7 @@ public sealed class StateReplacement
         PersistedGroupState state = _groupLog.State with
         {
             HardState = hardState,
-            BasePosition = position,
+            LogBasePosition = position,
             Configuration = install.Configuration,
             ConfigurationIndexes = laterConfigurationIndexes,
             InstallingSnapshot = null,
@@ -109,7 +109,7 @@ public sealed class StateReplacement
     internal void ResolveUntrustedState(LogPosition machineApplied)
     {
         ResolvePendingInstall(machineApplied);
-        if (_groupLog.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && _groupLog.State.BasePosition == LogPosition.Zero)
+        if (_groupLog.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && _groupLog.State.LogBasePosition == LogPosition.Zero)
             _groupLog.Write(_groupLog.State with { NeedsStateRebuild = false });
     }
 
@@ -127,7 +127,7 @@ public sealed class StateReplacement
         else
             _groupLog.State = _groupLog.State with { InstallingSnapshot = null };
         // A position between the old state and the new one means that the disk has lost part of the installed snapshot.
-        bool isPartlyInstalled = machineApplied.Index < pendingInstall.Position.Index && machineApplied.Index > _groupLog.State.BasePosition.Index
+        bool isPartlyInstalled = machineApplied.Index < pendingInstall.Position.Index && machineApplied.Index > _groupLog.State.LogBasePosition.Index
             && machineApplied.Index.Value > _groupLog.Log.LastIndex(_groupLog.WalGroupId);
         if (isPartlyInstalled)
             Distrust();

@@ -14,7 +14,7 @@ internal static class WalGroupIdMapper
     public const long FirstReservedId = 1L << 62;
 
     /// <summary>Returns an unused reserved number.</summary>
-    public static long FindUnused(WriteAheadLog log)
+    public static long FindUnusedReservedId(WriteAheadLog log)
     {
         IReadOnlyList<long> usedIds = log.Groups;
         long walGroupId = FirstReservedId;
@@ -61,7 +61,7 @@ internal static class WalGroupIdMapper
     /// Releases entries under numbers that no group uses any more. They remain if a crash occurs after a move is recorded but before they are
     /// released.
     /// </summary>
-    public static void ReleaseAbandoned(WriteAheadLog log)
+    public static void ReleaseEntriesOfUnusedIds(WriteAheadLog log)
     {
         // In a damaged log it is not certain which numbers are unused, so keep everything.
         if (log.Recovery.Damage.Count > 0)
@@ -83,7 +83,7 @@ internal static class WalGroupIdMapper
     private static bool IsForgotten(WriteAheadLog log, long walGroupId) =>
         PersistedGroupState.Decode(log.State(walGroupId).Span) is { MovedToWalGroupId: not 0 } redirectState
         && PersistedGroupState.Decode(
-            log.State(redirectState.MovedToWalGroupId).Span) is { BasePosition.Index.Value: 0, MayHaveLostData: false } state
+            log.State(redirectState.MovedToWalGroupId).Span) is { LogBasePosition.Index.Value: 0, MayHaveLostData: false } state
         && state.Configuration.Members() is []
         && log.LastIndex(redirectState.MovedToWalGroupId) < log.FirstIndex(redirectState.MovedToWalGroupId);
 }

@@ -9,8 +9,8 @@ internal static class DurationSettingParser
 {
     public const string ExpectedFormat = "a duration, such as 00:00:05, 5s, 24h or 7d";
 
-    private static readonly Regex ClockPattern = new(@"^([0-9]{1,9}):([0-9]{1,9}):([0-9]{1,9}(?:\.[0-9]{1,7})?)$");
-    private static readonly Regex UnitsPattern = new(@"^(?:([0-9]{1,12}(?:\.[0-9]{1,7})?) ?(ms|s|m|h|d) ?){1,5}$");
+    private static readonly Regex HoursMinutesSecondsPattern = new(@"^([0-9]{1,9}):([0-9]{1,9}):([0-9]{1,9}(?:\.[0-9]{1,7})?)$");
+    private static readonly Regex NumberWithUnitPattern = new(@"^(?:([0-9]{1,12}(?:\.[0-9]{1,7})?) ?(ms|s|m|h|d) ?){1,5}$");
 
     /// <summary>Returns null if the text is not a duration, or has no unit.</summary>
     public static TimeSpan? Parse(string text)
@@ -18,9 +18,9 @@ internal static class DurationSettingParser
         text = text.Trim();
         if (text == "0")
             return TimeSpan.Zero;
-        if (ClockPattern.Match(text) is { Success: true } clockMatch)
+        if (HoursMinutesSecondsPattern.Match(text) is { Success: true } clockMatch)
             return Sum([(clockMatch.Groups[1].Value, "h"), (clockMatch.Groups[2].Value, "m"), (clockMatch.Groups[3].Value, "s")]);
-        if (UnitsPattern.Match(text) is { Success: true } unitsMatch)
+        if (NumberWithUnitPattern.Match(text) is { Success: true } unitsMatch)
             return Sum(unitsMatch.Groups[1].Captures.Zip(unitsMatch.Groups[2].Captures, static (number, unit) => (number.Value, unit.Value)));
         return text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan time) ? time : null;
     }

@@ -19,7 +19,7 @@ internal static class ListSettingReader
     /// <param name="root">The configuration that contains the setting, or null if the caller has only the section.</param>
     /// <param name="withKeys">Whether each entry of a section is written as <c>key=value</c>.</param>
     /// <param name="error">A sentence for the user if the setting is ambiguous; otherwise null.</param>
-    public static string? Read(IConfigurationSection section, IConfiguration? root, bool withKeys, out string? error)
+    public static string? ReadCommaSeparated(IConfigurationSection section, IConfiguration? root, bool withKeys, out string? error)
     {
         error = null;
         IConfigurationSection[] entries = [.. section.GetChildren()];

@@ -37,7 +37,8 @@ internal static class LocalPathValidator
             return "has quotes, spaces or a line break around it. Remove them";
         string? reason = IsWindowsPath(path) ? OperatingSystem.IsWindows() ? null : "is a Windows path. Write a path that is valid on this operating "
             + "system"
-            : IsRemote(path) ? "is a URL or a remote location, not a path. Only backups accept URLs, and only those of S3 (s3://) and Azure Blob "
+            : LooksLikeRemoteLocation(path)
+                ? "is a URL or a remote location, not a path. Only backups accept URLs, and only those of S3 (s3://) and Azure Blob "
                 + "Storage. Mount the storage and write the path of the mount point"
             : NeedsShellExpansion(path) ? "begins with ~ or a variable, and only a shell expands those. Write the full path"
             : null;
@@ -50,7 +51,7 @@ internal static class LocalPathValidator
     private static bool IsWindowsPath(string path) => path is ['\\', '\\', ..] || (path is [_, ':', '\\' or '/', ..] && char.IsAsciiLetter(path[0]));
 
     // Matches s3://bucket, host:/export and user@host:folder, but not a name with a time such as backup-12:00.
-    private static bool IsRemote(string path) => path.Split('/', '\\') is [var firstSegment, .. var remainingSegments]
+    private static bool LooksLikeRemoteLocation(string path) => path.Split('/', '\\') is [var firstSegment, .. var remainingSegments]
         && ((firstSegment is [_, .., ':'] && remainingSegments.Length > 0)
             || (firstSegment.IndexOf('@', StringComparison.Ordinal) is > 0 and var atSignIndex && firstSegment.IndexOf(':', atSignIndex) > 0));
 

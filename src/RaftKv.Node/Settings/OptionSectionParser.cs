@@ -81,12 +81,12 @@ internal sealed class OptionSectionParser
         }
     }
 
-    /// <inheritdoc cref="ListSettingReader.Read"/>
+    /// <inheritdoc cref="ListSettingReader.ReadCommaSeparated"/>
     public string? ReadList(IConfigurationSection? section, bool withKeys = false)
     {
         if (section is null)
             return null;
-        string? text = ListSettingReader.Read(section, root: null, withKeys, out string? error);
+        string? text = ListSettingReader.ReadCommaSeparated(section, root: null, withKeys, out string? error);
         if (error is not null)
             _errors[section.Path] = error;
         return text;

@@ -8,7 +8,7 @@ internal static class SecretFileValidator
 {
     private const int PathLengthMax = 260;
 
-    private static readonly string[] Extensions = [".pem", ".key", ".crt", ".cer", ".crl", ".pub", ".txt"];
+    private static readonly string[] KnownFileExtensions = [".pem", ".key", ".crt", ".cer", ".crl", ".pub", ".txt"];
 
     /// <summary>
     /// Returns an error message if the file does not exist, and otherwise null. The message includes the value only if it is clearly a path.
@@ -29,6 +29,6 @@ internal static class SecretFileValidator
     // A slash alone does not prove a path, because Base64 contains slashes and may begin with one. The folder must exist and not be the root.
     private static bool LooksLikePath(string path, string root) =>
         path.Length <= PathLengthMax && !path.Any(char.IsControl) && !path.Contains("-----", StringComparison.Ordinal)
-        && (Extensions.Contains(Path.GetExtension(path), StringComparer.OrdinalIgnoreCase)
+        && (KnownFileExtensions.Contains(Path.GetExtension(path), StringComparer.OrdinalIgnoreCase)
             || (Path.GetDirectoryName(path) is { } folder && folder.Trim('/', '\\').Length > 0 && Directory.Exists(Path.Combine(root, folder))));
 }

@@ -11,7 +11,7 @@ internal static partial class SecretRedactor
     /// <summary>Returns an invalid value for an error message, or a note in its place if it may be a secret.</summary>
     public static string Redact(string value)
     {
-        string redacted = UrlRedactor.Redact(value);
+        string redacted = UrlRedactor.RedactAllUrls(value);
         return LooksLikeSecret(redacted) ? "(not shown, as it may be a secret)" : redacted;
     }
 

@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>Declares an option's valid range and its flag of <c>raftkv serve</c>, for <see cref="SettingTable{T}"/>.</summary>
+/// <summary>Declares an option's valid range and its flag of <c>raftkv serve</c>, for <see cref="OptionsPropertyTable{T}"/>.</summary>
 [AttributeUsage(AttributeTargets.Property)]
 internal sealed class SettingAttribute : Attribute
 {

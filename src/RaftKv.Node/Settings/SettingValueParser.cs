@@ -20,7 +20,7 @@ internal static class SettingValueParser
     };
 
     /// <summary>Rewrites a size such as <c>64MiB</c> or <c>2Gi</c> as a number of bytes. Any other text is returned unchanged.</summary>
-    public static string ExpandSize(string text)
+    public static string ExpandSizeSuffixToBytes(string text)
     {
         if (SizePattern.Match(text) is not { Success: true } sizeMatch)
             return text;

@@ -4,7 +4,7 @@ namespace RaftKv;
 internal static class UrlRedactor
 {
     /// <summary>Removes the user, the password and the query from each URL in a text, even from one that is malformed.</summary>
-    public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactUrl));
+    public static string RedactAllUrls(string text) => string.Join(' ', text.Split(' ').Select(RedactUrl));
 
     /// <summary>Redacts a text that contains at most one URL, whose secret may contain spaces.</summary>
     public static string RedactUrl(string text)

@@ -15,8 +15,8 @@ internal sealed class CustomLogStoreHandle : IDisposable
 {
     private const string FolderName = "log";
 
-    private readonly IStorageDirectory _root;
-    private readonly IStorageDirectory _folder;
+    private readonly IStorageDirectory _dataDirectory;
+    private readonly IStorageDirectory _logFolder;
     private readonly ILogger _logger;
     private IDisposable? _lock;
     private ILogStore? _store;
@@ -25,9 +25,9 @@ internal sealed class CustomLogStoreHandle : IDisposable
     private WriteAheadLog? _openedLog;
 
     private CustomLogStoreHandle(IStorageDirectory root, IStorageDirectory folder, ILogger logger) =>
-        (_root, _folder, _logger) = (root, folder, logger);
+        (_dataDirectory, _logFolder, _logger) = (root, folder, logger);
 
-    private string Name => $"{_store!.GetType().Name} (given {_folder.Path})";
+    private string DisplayName => $"{_store!.GetType().Name} (given {_logFolder.Path})";
 
     /// <summary>Opens the store. No log is changed.</summary>
     /// <param name="root">The data directory.</param>
@@ -45,13 +45,13 @@ internal sealed class CustomLogStoreHandle : IDisposable
         IStorageDirectory folder = options.LogDirectory is { } path
             ? LogDirectory.OpenExternal(root, identity, path)
             : root.OpenDirectory(FolderName);
-        CustomLogStoreHandle handle = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance);
+        CustomLogStoreHandle handle = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance);
         try
         {
-            handle._lock = options.LogDirectory is null ? null : DirectoryErrors.Lock(folder);
+            handle._lock = options.LogDirectory is null ? null : DirectoryErrors.LockOrThrow(folder);
             handle._store = OpenStore(options.OpenLog!, folder.Path);
             handle._openedLog = WriteAheadLog.OpenExisting(handle._store, root);
-            handle.VerifyOwnership(identity);
+            handle.VerifyLogBelongsToNode(identity);
             return handle;
         }
         catch
@@ -68,11 +68,11 @@ internal sealed class CustomLogStoreHandle : IDisposable
             CopyOrCreateLog(identity);
         NodeIdentity updatedIdentity = identity with
         {
-            ExternalLogLocation = new LogLocation(_folder.Path, _openedLog?.Identity ?? identity.ExternalLogLocation!.StoreIdentity),
+            ExternalLogLocation = new LogLocation(_logFolder.Path, _openedLog?.Identity ?? identity.ExternalLogLocation!.StoreIdentity),
         };
         if (updatedIdentity != identity)
-            IdentityFile.Replace(_root, updatedIdentity);
-        LogDirectory.DeleteDefaultLog(_root);
+            IdentityFile.Replace(_dataDirectory, updatedIdentity);
+        LogDirectory.DeleteDefaultLog(_dataDirectory);
     }
 
     /// <summary>Opens the log. The caller closes it before this instance.</summary>
@@ -93,10 +93,10 @@ internal sealed class CustomLogStoreHandle : IDisposable
         catch (Exception e)
         {
             // Only logged: everything acknowledged was flushed, and this error must not hide the reason why the member stops.
-            NodeLog.LogStoreNotClosed(_logger, _root.Path, e);
+            NodeLog.LogStoreNotClosed(_logger, _dataDirectory.Path, e);
         }
         _lock?.Dispose();
-        _folder.Dispose();
+        _logFolder.Dispose();
     }
 
     private static ILogStore OpenStore(Func<string, ILogStore> open, string folder)
@@ -117,33 +117,33 @@ internal sealed class CustomLogStoreHandle : IDisposable
             && first.TagRuns(group).SequenceEqual(other.TagRuns(group)));
 
     private WriteAheadLog Reopen() =>
-        WriteAheadLog.OpenExisting(_store!, _root)
+        WriteAheadLog.OpenExisting(_store!, _dataDirectory)
         ?? throw new StorageFailedException(
-            $"The log store {Name} lost data that it had just flushed: the log was empty when it was read back.");
+            $"The log store {DisplayName} lost data that it had just flushed: the log was empty when it was read back.");
 
-    private void VerifyOwnership(NodeIdentity? identity)
+    private void VerifyLogBelongsToNode(NodeIdentity? identity)
     {
         if (identity?.ExternalLogLocation is { } location && _openedLog is null)
-            throw DirectoryErrors.LogMissing(_root, location, $"the log store {Name} is empty");
+            throw DirectoryErrors.LogMissing(_dataDirectory, location, $"the log store {DisplayName} is empty");
         if (_openedLog is null || _openedLog.Identity == identity?.ExternalLogLocation?.StoreIdentity
             || (identity is { ExternalLogLocation: null } && IsFromInterruptedStart(identity)))
             return;
         string remedy = identity?.ExternalLogLocation is null
             ? "Use an empty log store. If the data directory that belongs to that log is lost permanently, empty the store."
             : "Use the log store that the member had before.";
-        throw DirectoryErrors.WrongDirectory($"The log store {Name} holds a log that does not belong to {_root.Path}. {remedy}");
+        throw DirectoryErrors.WrongDirectory($"The log store {DisplayName} holds a log that does not belong to {_dataDirectory.Path}. {remedy}");
     }
 
     private bool IsFromInterruptedStart(NodeIdentity identity) =>
         (_openedLog!.Identity == (long)identity.Incarnation && _openedLog.Groups.Count == 0)
-            || WithDefaultLog(defaultLog => HaveSameContent(defaultLog, _openedLog));
+            || TryUseDefaultWal(defaultLog => HaveSameContent(defaultLog, _openedLog));
 
     private void CopyOrCreateLog(NodeIdentity identity)
     {
         if (_openedLog is { Groups.Count: > 0 })
             return;
         _openedLog?.Dispose();
-        if (!WithDefaultLog(CopyToStore))
+        if (!TryUseDefaultWal(CopyToStore))
             WriteAheadLog.Create(_store!, (long)identity.Incarnation);
         _openedLog = Reopen();
     }
@@ -154,7 +154,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
         if (defaultLog.Recovery.DoubtfulGroups.Count > 0 || defaultLog.Recovery.MayLackGroups)
         {
             throw new StorageIoException(
-                $"The log in {_root.Path} is damaged, so it is not moved to the custom log store. Run the member without OpenLog until log "
+                $"The log in {_dataDirectory.Path} is damaged, so it is not moved to the custom log store. Run the member without OpenLog until log "
                 + "compaction has removed the damaged part.");
         }
         defaultLog.CopyTo(_store!);
@@ -162,9 +162,9 @@ internal sealed class CustomLogStoreHandle : IDisposable
     }
 
     // Returns false if there is no log in the folder wal.
-    private bool WithDefaultLog(Func<WriteAheadLog, bool> useLog)
+    private bool TryUseDefaultWal(Func<WriteAheadLog, bool> useLog)
     {
-        using IStorageDirectory defaultLogFolder = _root.OpenDirectory(LogDirectory.DefaultFolderName);
+        using IStorageDirectory defaultLogFolder = _dataDirectory.OpenDirectory(LogDirectory.DefaultFolderName);
         if (LogDirectory.ListLogFiles(defaultLogFolder).Length == 0)
             return false;
         using WriteAheadLog defaultLog = WriteAheadLog.Open(defaultLogFolder, new WalOptions { KeepWhatFollowsDamage = true });

@@ -35,8 +35,9 @@ internal sealed class DataDirectory : IDisposable
     public static DataDirectory Open(RaftNodeOptions options)
     {
         if (options.Storage is null)
-            ServerDataDetector.ThrowIfServerData(options.DataDirectory!);
-        DataDirectory directory = Acquire(options.Storage ?? OsDirectory.Open(options.DataDirectory!), ownsRoot: options.Storage is null);
+            ForeignDataDirectoryGuard.ThrowIfServerOrEtcdData(options.DataDirectory!);
+        DataDirectory directory = LockWithoutVerifying(
+            options.Storage ?? OsDirectory.Open(options.DataDirectory!), ownsRoot: options.Storage is null);
         try
         {
             DataDirectorySeeder.RequireSeedingFinished(directory.Root);
@@ -60,11 +61,11 @@ internal sealed class DataDirectory : IDisposable
     /// <param name="root">The directory.</param>
     /// <param name="ownsRoot">Whether the result owns the directory object. If so, it is also disposed of when locking fails.</param>
     /// <exception cref="RaftKvException">Another process has locked the directory.</exception>
-    public static DataDirectory Acquire(IStorageDirectory root, bool ownsRoot)
+    public static DataDirectory LockWithoutVerifying(IStorageDirectory root, bool ownsRoot)
     {
         try
         {
-            return new DataDirectory(root, ownsRoot, DirectoryErrors.Lock(root));
+            return new DataDirectory(root, ownsRoot, DirectoryErrors.LockOrThrow(root));
         }
         catch
         {
@@ -116,7 +117,7 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>
     /// Opens the log at its current location with all intact records, so that damage that was already repaired does not fail the call.
     /// </summary>
-    public WriteAheadLog OpenCurrentLog()
+    public WriteAheadLog OpenLogAtCurrentLocation()
     {
         WalOptions options = new() { KeepWhatFollowsDamage = true };
         if (IdentityFile.Read(_root)?.ExternalLogLocation is null)
@@ -125,30 +126,30 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
-    public IStorageDirectory OpenStore(GroupId group)
+    public IStorageDirectory OpenStateMachineDirectory(GroupId group)
     {
         if (group == default)
-            return _root.OpenDirectory(DataDirectoryNames.Store);
+            return _root.OpenDirectory(DataDirectoryNames.StoreFolder);
         using IStorageDirectory groupsFolder = _root.OpenDirectory("groups");
         return groupsFolder.OpenDirectory(group.ToString());
     }
 
     /// <summary>Whether a group's state machine has any files.</summary>
-    public bool HasStore(GroupId group)
+    public bool HasStateMachineFiles(GroupId group)
     {
-        using IStorageDirectory store = OpenStore(group);
+        using IStorageDirectory store = OpenStateMachineDirectory(group);
         return store.List().Count > 0;
     }
 
     /// <summary>Deletes the files of a group's state machine, which must not be open.</summary>
-    public void DeleteStore(GroupId group)
+    public void DeleteStateMachineFiles(GroupId group)
     {
-        using IStorageDirectory store = OpenStore(group);
-        Clear(store);
+        using IStorageDirectory store = OpenStateMachineDirectory(group);
+        DeleteAllFiles(store);
     }
 
     /// <summary>Deletes every file of a directory, durably.</summary>
-    public static void Clear(IStorageDirectory directory) => directory.DeleteAll(static _ => true);
+    public static void DeleteAllFiles(IStorageDirectory directory) => directory.DeleteMatchingDurably(static _ => true);
 
     public void Dispose()
     {

@@ -15,9 +15,9 @@ namespace RaftKv.Node.Start;
 internal static class DataDirectorySeeder
 {
     // Marks a directory without an identity as the remains of an interrupted call. It lists the groups that may have files, one ID per line.
-    private const string MarkerName = DataDirectoryNames.IncompleteRestoreMarker;
+    private const string IncompleteMarkerFileName = DataDirectoryNames.IncompleteRestoreMarker;
 
-    private static readonly string[] IgnoredFiles = [DataDirectoryNames.Lock, MarkerName, IdentityFile.TemporaryFileName];
+    private static readonly string[] IgnoredFiles = [DataDirectoryNames.LockFile, IncompleteMarkerFileName, IdentityFile.TemporaryFileName];
 
     /// <summary>Creates the directory's content.</summary>
     /// <param name="directory">The directory, locked.</param>
@@ -42,7 +42,7 @@ internal static class DataDirectorySeeder
         {
             foreach ((FoundedGroup group, Configuration configuration) in groups.Zip(configurations))
             {
-                using IStorageDirectory stateFolder = directory.OpenStore(group.Group);
+                using IStorageDirectory stateFolder = directory.OpenStateMachineDirectory(group.Group);
                 NewClusterLogWriter logWriter = new EntryStore(log, group.Group, configuration).NewClusterWriter;
                 logWriter.StartLogAfter(group.PlaceState(stateFolder));
                 if (group.Follows?.Invoke() is { } importedLog)
@@ -50,7 +50,7 @@ internal static class DataDirectorySeeder
             }
         }
         NodeIdentity identity = directory.GetOrCreateIdentity(options);
-        root.Delete(MarkerName);
+        root.Delete(IncompleteMarkerFileName);
         root.Flush();
         directory.RelocateLog(identity, new WalOptions());
     }
@@ -59,7 +59,7 @@ internal static class DataDirectorySeeder
     /// <exception cref="RaftKvException">The directory is unfinished.</exception>
     public static void RequireSeedingFinished(IStorageDirectory root)
     {
-        if (root.Exists(MarkerName) && !root.Exists(IdentityFile.Name))
+        if (root.Exists(IncompleteMarkerFileName) && !root.Exists(IdentityFile.FileName))
         {
             throw DirectoryOccupiedError(
                 $"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to start empty.");
@@ -70,16 +70,16 @@ internal static class DataDirectorySeeder
     private static void PrepareDirectory(DataDirectory directory, IStorageDirectory logFolder, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
-        if (root.Exists(MarkerName))
+        if (root.Exists(IncompleteMarkerFileName))
         {
-            DataDirectory.Clear(logFolder);
+            DataDirectory.DeleteAllFiles(logFolder);
             foreach (GroupId group in ReadGroupsFromMarker(root))
-                directory.DeleteStore(group);
-            root.Delete(MarkerName);
+                directory.DeleteStateMachineFiles(group);
+            root.Delete(IncompleteMarkerFileName);
         }
-        if (root.List().Except(IgnoredFiles).Any() || logFolder.List().Count > 0 || groups.Any(group => directory.HasStore(group.Group)))
+        if (root.List().Except(IgnoredFiles).Any() || logFolder.List().Count > 0 || groups.Any(group => directory.HasStateMachineFiles(group.Group)))
             throw DirectoryOccupiedError($"The directory {root.Path} is not empty.");
-        using (IStorageFile marker = root.Create(MarkerName))
+        using (IStorageFile marker = root.Create(IncompleteMarkerFileName))
         {
             marker.Write(0, Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group.Group}\n"))));
             marker.Flush();
@@ -90,7 +90,7 @@ internal static class DataDirectorySeeder
     // No state is placed before the marker is durable, so an incomplete last line can be ignored.
     private static IEnumerable<GroupId> ReadGroupsFromMarker(IStorageDirectory root)
     {
-        using IStorageFile marker = root.Open(MarkerName);
+        using IStorageFile marker = root.Open(IncompleteMarkerFileName);
         byte[] bytes = new byte[marker.Length];
         marker.ReadExactly(0, bytes);
         foreach (string line in Encoding.ASCII.GetString(bytes).Split('\n')[..^1])

@@ -15,7 +15,7 @@ internal static class DirectoryErrors
 
     /// <summary>Locks a directory for this process.</summary>
     /// <exception cref="RaftKvException">Another process has locked the directory.</exception>
-    public static IDisposable Lock(IStorageDirectory directory)
+    public static IDisposable LockOrThrow(IStorageDirectory directory)
     {
         try
         {

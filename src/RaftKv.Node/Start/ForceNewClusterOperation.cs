@@ -21,15 +21,15 @@ internal static class ForceNewClusterOperation
     {
         if (IdentityFile.ReadPending(directory.Root) is not { } nextIdentity)
             return;
-        using WriteAheadLog log = directory.OpenCurrentLog();
-        Complete(directory.Root, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, getAppliedPosition: null)]);
+        using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
+        CompleteMove(directory.Root, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, getAppliedPosition: null)]);
     }
 
     /// <summary>Writes the next identity and completes the move.</summary>
-    public static void Begin(IStorageDirectory root, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> groups)
+    public static void MoveToNewCluster(IStorageDirectory root, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> groups)
     {
         IdentityFile.WritePending(root, nextIdentity);
-        Complete(root, log, nextIdentity.NodeId, groups);
+        CompleteMove(root, log, nextIdentity.NodeId, groups);
     }
 
     /// <summary>Inspects every group in a log.</summary>
@@ -46,7 +46,7 @@ internal static class ForceNewClusterOperation
                 continue;
             EntryStore store = new(log, group, Configuration.Empty);
             if (!store.Repair.Damage.IsNone)
-                throw StopReasons.IrreparableLog(store.Repair.Damage.Places);
+                throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
             if (SkipReason(store, self) is { } reason)
             {
                 yield return new GroupInspection(group, store, new RaftRestore { Configuration = store.Configuration }, reason);
@@ -68,7 +68,7 @@ internal static class ForceNewClusterOperation
         }
     }
 
-    private static void Complete(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> groups)
+    private static void CompleteMove(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> groups)
     {
         WalBatch batch = new();
         foreach (GroupInspection inspection in groups)

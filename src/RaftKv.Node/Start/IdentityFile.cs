@@ -27,7 +27,7 @@ namespace RaftKv.Node.Start;
 /// </remarks>
 internal static class IdentityFile
 {
-    public const string Name = "identity";
+    public const string FileName = "identity";
 
     public const string PendingFileName = "identity.next";
 
@@ -37,18 +37,18 @@ internal static class IdentityFile
     private const ushort Version = 1;
     // A separate version, because builds that know only version 1 would start a new, empty log in the data directory.
     private const ushort VersionWithLogLocation = 2;
-    private const int LocationBytes = 9;
+    private const int LogLocationHeaderBytes = 9;
     private const byte BuiltInLogKind = 1;
     private const byte CustomLogKind = 2;
-    private const int FixedBytes = 24;
+    private const int FixedFieldsBytes = 24;
     private const int ChecksumBytes = 4;
-    private const int BytesMax = 128 * 1024;
+    private const int FileBytesMax = 128 * 1024;
 
     /// <summary>Writes the identity of a directory that has none.</summary>
-    public static void Create(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name);
+    public static void Create(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, FileName);
 
     /// <summary>Rewrites the identity with a new log location.</summary>
-    public static void Replace(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name, overwrite: true);
+    public static void Replace(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, FileName, overwrite: true);
 
     /// <summary>Durably writes the identity that will replace the current one.</summary>
     public static void WritePending(IStorageDirectory directory, NodeIdentity nextIdentity) => Write(directory, nextIdentity, PendingFileName);
@@ -56,14 +56,14 @@ internal static class IdentityFile
     /// <summary>Replaces the current identity with the pending one in <c>identity.next</c>.</summary>
     public static void CommitPending(IStorageDirectory directory)
     {
-        directory.Rename(PendingFileName, Name);
+        directory.Rename(PendingFileName, FileName);
         directory.Flush();
     }
 
     /// <summary>Reads the identity of a directory; null when it has none yet.</summary>
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
-    public static NodeIdentity? Read(IStorageDirectory directory) => Read(directory, Name);
+    public static NodeIdentity? Read(IStorageDirectory directory) => Read(directory, FileName);
 
     /// <summary>Reads the pending identity from <c>identity.next</c>. Returns null if there is none.</summary>
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
@@ -72,10 +72,12 @@ internal static class IdentityFile
 
     /// <summary>Returns when the identity was written, in Unix seconds, or 0 if the directory is not on a real file system.</summary>
     public static long LastWriteUnixSeconds(IStorageDirectory directory) =>
-        new FileInfo(Path.Combine(directory.Path, Name)) is { Exists: true } file ? new DateTimeOffset(file.LastWriteTimeUtc).ToUnixTimeSeconds() : 0;
+        new FileInfo(Path.Combine(directory.Path, FileName)) is { Exists: true } file
+            ? new DateTimeOffset(file.LastWriteTimeUtc).ToUnixTimeSeconds()
+            : 0;
 
     private static void Write(IStorageDirectory directory, NodeIdentity identity, string name, bool overwrite = false) =>
-        TemporaryFile.Write(directory, TemporaryFileName, name, Encode(identity), overwrite);
+        AtomicFileWriter.Write(directory, TemporaryFileName, name, Encode(identity), overwrite);
 
     private static NodeIdentity? Read(IStorageDirectory directory, string name)
     {
@@ -83,7 +85,7 @@ internal static class IdentityFile
             return null;
         string path = Path.Combine(directory.Path, name);
         using IStorageFile file = directory.Open(name);
-        if (file.Length is < FixedBytes + ChecksumBytes or > BytesMax)
+        if (file.Length is < FixedFieldsBytes + ChecksumBytes or > FileBytesMax)
             throw new StorageCorruptException(path, 0, $"the identity file has an invalid length of {file.Length} bytes");
         byte[] bytes = new byte[file.Length];
         file.ReadExactly(0, bytes);
@@ -93,13 +95,13 @@ internal static class IdentityFile
     private static byte[] Encode(NodeIdentity identity)
     {
         byte[] location = identity.ExternalLogLocation is null ? [] : EncodeLocation(identity.ExternalLogLocation);
-        byte[] bytes = [.. new byte[FixedBytes + identity.ClusterId.Length], .. location, .. new byte[ChecksumBytes]];
+        byte[] bytes = [.. new byte[FixedFieldsBytes + identity.ClusterId.Length], .. location, .. new byte[ChecksumBytes]];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes, Magic);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), identity.ExternalLogLocation is null ? Version : VersionWithLogLocation);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(6), (ushort)identity.ClusterId.Length);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8), identity.NodeId.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(16), identity.Incarnation);
-        Encoding.ASCII.GetBytes(identity.ClusterId, bytes.AsSpan(FixedBytes));
+        Encoding.ASCII.GetBytes(identity.ClusterId, bytes.AsSpan(FixedFieldsBytes));
         int contentBytes = bytes.Length - ChecksumBytes;
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(contentBytes), Crc32C.Compute(bytes.AsSpan(0, contentBytes)));
         return bytes;
@@ -118,11 +120,11 @@ internal static class IdentityFile
             throw new RaftKvException($"The directory {path} has format {version}, but this version reads up to format {VersionWithLogLocation}.",
                 WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
         }
-        int clusterIdEnd = FixedBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
-        if (version == Version ? clusterIdEnd != content.Length : clusterIdEnd + LocationBytes > content.Length)
+        int clusterIdEnd = FixedFieldsBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
+        if (version == Version ? clusterIdEnd != content.Length : clusterIdEnd + LogLocationHeaderBytes > content.Length)
             throw new StorageCorruptException(path, 6, "the length of the cluster name does not match the size of the file");
         return new NodeIdentity(
-            Encoding.ASCII.GetString(content[FixedBytes..clusterIdEnd]),
+            Encoding.ASCII.GetString(content[FixedFieldsBytes..clusterIdEnd]),
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(content[8..])),
             BinaryPrimitives.ReadUInt64LittleEndian(content[16..]))
         {
@@ -140,5 +142,7 @@ internal static class IdentityFile
     }
 
     private static LogLocation DecodeLocation(ReadOnlySpan<byte> bytes) =>
-        new(Encoding.UTF8.GetString(bytes[LocationBytes..]), bytes[0] == BuiltInLogKind ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
+        new(Encoding.UTF8.GetString(bytes[LogLocationHeaderBytes..]), bytes[0] == BuiltInLogKind
+            ? null
+            : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
 }

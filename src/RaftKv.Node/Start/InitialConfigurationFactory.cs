@@ -17,7 +17,7 @@ internal static class InitialConfigurationFactory
     {
         ArgumentNullException.ThrowIfNull(members);
         RequireValidGroupId(group);
-        NodeId[] initialMembers = members.Count > 0 ? [.. members.Distinct()] : options.AllMembers();
+        NodeId[] initialMembers = members.Count > 0 ? [.. members.Distinct()] : options.ConfiguredMembersOrSelf();
         foreach (NodeId member in initialMembers)
         {
             if (member != options.NodeId && !options.Members.ContainsKey(member))
@@ -50,7 +50,7 @@ internal static class InitialConfigurationFactory
                 [.. members.Except(group.Learners)],
                 learners: [.. group.Learners],
                 addresses: allVotersConfiguration.Addresses,
-                format: group.Follows is null ? options.Formats.Min : options.Formats.Max);
+                format: group.Follows is null ? options.SupportedLogFormats.Min : options.SupportedLogFormats.Max);
     }
 
     /// <summary>
@@ -66,7 +66,7 @@ internal static class InitialConfigurationFactory
             if (options.Members.TryGetValue(member, out EndPoint? address))
                 addresses.Add(new MemberAddress(member, MemberEndPoint.Format(address)));
         }
-        return new Configuration(members, addresses: [.. addresses], format: options.Formats.Min);
+        return new Configuration(members, addresses: [.. addresses], format: options.SupportedLogFormats.Min);
     }
 
     private static RaftKvException InvalidOptions(string message) =>

@@ -27,9 +27,9 @@ internal static class InitialMembersValidator
             return;
 
         // Skip the check after a disk replacement: the member may have installed an old snapshot that lists only the initial members.
-        if (!persisted.Current.Admits(options.NodeId, incarnation))
+        if (!persisted.LatestConfiguration.Admits(options.NodeId, incarnation))
             return;
-        NodeId[] members = persisted.Current.Members();
+        NodeId[] members = persisted.LatestConfiguration.Members();
         string directory = options.DataDirectory ?? options.Storage!.Path;
         if (options.WaitsToJoin && members.Length == 1 && members[0] == options.NodeId)
         {
@@ -45,7 +45,7 @@ internal static class InitialMembersValidator
             reportUnknown(string.Join(", ", unknownMembers));
             return;
         }
-        bool hasAddress = persisted.Current.AddressOf(members[0]) is not null;
+        bool hasAddress = persisted.LatestConfiguration.AddressOf(members[0]) is not null;
         string addressAdvice = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
         throw WrongDirectoryError(
             $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknownMembers)}, "

@@ -12,16 +12,16 @@ namespace RaftKv.Node.Start;
 internal sealed class LogDirectory : IDisposable
 {
     /// <summary>The log's folder within a data directory.</summary>
-    public const string DefaultFolderName = DataDirectoryNames.Log;
+    public const string DefaultFolderName = DataDirectoryNames.LogFolder;
 
     private const int CopyBufferBytes = 1024 * 1024;
 
-    private readonly IStorageDirectory _root;
+    private readonly IStorageDirectory _dataDirectory;
     private readonly bool _isDefaultLocation;
     private IDisposable? _lock;
 
     private LogDirectory(IStorageDirectory root, IStorageDirectory logFolder, bool isDefaultLocation) =>
-        (_root, LogFolder, _isDefaultLocation) = (root, logFolder, isDefaultLocation);
+        (_dataDirectory, LogFolder, _isDefaultLocation) = (root, logFolder, isDefaultLocation);
 
     /// <summary>The directory. It is disposed of with this instance.</summary>
     public IStorageDirectory LogFolder { get; }
@@ -39,9 +39,9 @@ internal sealed class LogDirectory : IDisposable
                 $"The member in {root.Path} keeps its log in a custom log store. Open it with the same OpenLog as before.");
         }
         if (path is null)
-            return Acquire(root, identity, root.OpenDirectory(DefaultFolderName), isDefaultLocation: true);
+            return VerifyAndTakeOwnership(root, identity, root.OpenDirectory(DefaultFolderName), isDefaultLocation: true);
         IStorageDirectory logFolder = OpenExternal(root, identity, path);
-        return Acquire(root, identity, logFolder, isDefaultLocation: logFolder.Path == Path.Combine(root.Path, DefaultFolderName));
+        return VerifyAndTakeOwnership(root, identity, logFolder, isDefaultLocation: logFolder.Path == Path.Combine(root.Path, DefaultFolderName));
     }
 
     /// <summary>
@@ -54,7 +54,8 @@ internal sealed class LogDirectory : IDisposable
 
     /// <summary>Verifies a directory and takes ownership of it. Locks it, unless the data directory's lock covers it.</summary>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
-    public static LogDirectory Acquire(IStorageDirectory root, NodeIdentity? identity, IStorageDirectory logFolder, bool isDefaultLocation)
+    public static LogDirectory VerifyAndTakeOwnership(
+        IStorageDirectory root, NodeIdentity? identity, IStorageDirectory logFolder, bool isDefaultLocation)
     {
         LogDirectory directory = new(root, logFolder, isDefaultLocation);
         try
@@ -63,7 +64,7 @@ internal sealed class LogDirectory : IDisposable
             directory.VerifyOwnership(identity);
             if (isDefaultLocation)
                 return directory;
-            directory._lock = DirectoryErrors.Lock(logFolder);
+            directory._lock = DirectoryErrors.LockOrThrow(logFolder);
             directory.VerifyOwnership(identity);
             return directory;
         }
@@ -113,7 +114,7 @@ internal sealed class LogDirectory : IDisposable
     /// <param name="options">The options for creating a log.</param>
     public void MigrateAndRecordLocation(NodeIdentity identity, WalOptions options)
     {
-        LogOwnerFile owner = new(identity.Incarnation, _root.Path, IsMoveComplete: true);
+        LogOwnerFile owner = new(identity.Incarnation, _dataDirectory.Path, IsMoveComplete: true);
         if (!_isDefaultLocation && identity.ExternalLogLocation is null)
         {
             (owner with { IsMoveComplete = false }).Write(LogFolder);
@@ -121,7 +122,7 @@ internal sealed class LogDirectory : IDisposable
         }
         NodeIdentity updatedIdentity = identity with { ExternalLogLocation = _isDefaultLocation ? null : new LogLocation(LogFolder.Path) };
         if (updatedIdentity != identity)
-            IdentityFile.Replace(_root, updatedIdentity);
+            IdentityFile.Replace(_dataDirectory, updatedIdentity);
         LogOwnerFile? storedOwner = LogOwnerFile.Read(LogFolder);
         if (_isDefaultLocation)
         {
@@ -131,7 +132,7 @@ internal sealed class LogDirectory : IDisposable
         }
         if (storedOwner != owner)
             owner.Write(LogFolder);
-        DeleteDefaultLog(_root);
+        DeleteDefaultLog(_dataDirectory);
     }
 
     public void Dispose()
@@ -149,7 +150,7 @@ internal sealed class LogDirectory : IDisposable
             directory.Flush();
     }
 
-    private static void Copy(IStorageDirectory from, IStorageDirectory to, string name)
+    private static void CopyFile(IStorageDirectory from, IStorageDirectory to, string name)
     {
         using IStorageFile source = from.Open(name);
         using IStorageFile copy = to.Create(name);
@@ -170,17 +171,18 @@ internal sealed class LogDirectory : IDisposable
         LogOwnerFile? owner = LogOwnerFile.Read(LogFolder);
         if (owner is not null && owner.Incarnation != identity?.Incarnation)
         {
-            if (owner.DataDirectory == _root.Path && identity is { ExternalLogLocation: null })
+            if (owner.DataDirectory == _dataDirectory.Path && identity is { ExternalLogLocation: null })
             {
                 throw DirectoryErrors.WrongDirectory(
-                    $"The log directory {LogFolder.Path} belongs to the data that was in {_root.Path} before it was replaced, "
+                    $"The log directory {LogFolder.Path} belongs to the data that was in {_dataDirectory.Path} before it was replaced, "
                     + $"for example by a restore. Put that data back; or, to continue with the current data, empty {LogFolder.Path}.");
             }
             string remedy = identity switch
             {
-                null => $"{_root.Path} is empty: mount its disk, or give this member another log directory.",
-                { ExternalLogLocation: { } recordedLocation } => $"The log of the member in {_root.Path} was last in {recordedLocation.Path}.",
-                _ => $"Give the member in {_root.Path} another log directory.",
+                null => $"{_dataDirectory.Path} is empty: mount its disk, or give this member another log directory.",
+                { ExternalLogLocation: { } recordedLocation } =>
+                    $"The log of the member in {_dataDirectory.Path} was last in {recordedLocation.Path}.",
+                _ => $"Give the member in {_dataDirectory.Path} another log directory.",
             };
             if (identity?.ExternalLogLocation is null)
                 remedy += $" If the data that belongs to that log is lost permanently, empty {LogFolder.Path}.";
@@ -191,23 +193,23 @@ internal sealed class LogDirectory : IDisposable
         if (identity?.ExternalLogLocation is { } location && (owner is null || !hasLog))
         {
             string problemText = hasLog ? $"the log in {LogFolder.Path} lacks the file that names its owner" : $"{LogFolder.Path} holds no log";
-            throw DirectoryErrors.LogMissing(_root, location, problemText);
+            throw DirectoryErrors.LogMissing(_dataDirectory, location, problemText);
         }
         if (identity?.ExternalLogLocation is null && !_isDefaultLocation && (owner is null ? hasLog : owner.IsMoveComplete))
         {
             throw DirectoryErrors.WrongDirectory(
-                $"The log directory {LogFolder.Path} holds a log that {_root.Path} does not own. Specify an empty log directory. "
-                + $"Any log in {Path.Combine(_root.Path, DefaultFolderName)} is then moved there.");
+                $"The log directory {LogFolder.Path} holds a log that {_dataDirectory.Path} does not own. Specify an empty log directory. "
+                + $"Any log in {Path.Combine(_dataDirectory.Path, DefaultFolderName)} is then moved there.");
         }
     }
 
     private void CopyOrCreateLog(WalOptions options)
     {
         DeleteLog(LogFolder);
-        using IStorageDirectory defaultFolder = _root.OpenDirectory(DefaultFolderName);
+        using IStorageDirectory defaultFolder = _dataDirectory.OpenDirectory(DefaultFolderName);
         string[] names = ListLogFiles(defaultFolder);
         foreach (string name in names)
-            Copy(defaultFolder, LogFolder, name);
+            CopyFile(defaultFolder, LogFolder, name);
         if (names.Length == 0)
             WriteAheadLog.Open(LogFolder, options).Dispose();
         LogFolder.Flush();

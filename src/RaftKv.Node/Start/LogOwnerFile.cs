@@ -15,11 +15,11 @@ namespace RaftKv.Node.Start;
 /// <param name="IsMoveComplete">False while the files beside it may be an unfinished copy.</param>
 internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, bool IsMoveComplete)
 {
-    private const string Name = "owner";
+    private const string FileName = "owner";
     private const string PendingFileName = "owner.next";
     private const string TemporaryFileName = "owner.new";
-    private const int FixedBytes = 12;
-    private const int BytesMax = 128 * 1024;
+    private const int FixedFieldsBytes = 12;
+    private const int FileBytesMax = 128 * 1024;
 
     private static ReadOnlySpan<byte> Magic => "RKLO"u8;
 
@@ -27,25 +27,25 @@ internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, boo
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     public static LogOwnerFile? Read(IStorageDirectory directory)
     {
-        if (Array.Find([Name, PendingFileName], directory.Exists) is not { } name)
+        if (Array.Find([FileName, PendingFileName], directory.Exists) is not { } name)
             return null;
         using IStorageFile file = directory.Open(name);
-        byte[] bytes = new byte[Math.Min(file.Length, BytesMax)];
+        byte[] bytes = new byte[Math.Min(file.Length, FileBytesMax)];
         file.ReadExactly(0, bytes);
-        if (bytes.Length < FixedBytes + sizeof(uint) || !bytes.AsSpan().StartsWith(Magic)
+        if (bytes.Length < FixedFieldsBytes + sizeof(uint) || !bytes.AsSpan().StartsWith(Magic)
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^sizeof(uint))) != Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))))
         {
             throw new StorageCorruptException(Path.Combine(directory.Path, name), 0,
                 "the log's owner file, which identifies its data directory, is damaged");
         }
-        string path = Encoding.UTF8.GetString(bytes.AsSpan(FixedBytes..^sizeof(uint)));
-        return new LogOwnerFile(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Magic.Length)), path, name == Name);
+        string path = Encoding.UTF8.GetString(bytes.AsSpan(FixedFieldsBytes..^sizeof(uint)));
+        return new LogOwnerFile(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Magic.Length)), path, name == FileName);
     }
 
     /// <summary>Deletes the file durably.</summary>
     public static void Delete(IStorageDirectory directory)
     {
-        foreach (string name in Array.FindAll([Name, PendingFileName], directory.Exists))
+        foreach (string name in Array.FindAll([FileName, PendingFileName], directory.Exists))
             directory.Delete(name);
         directory.Flush();
     }
@@ -56,7 +56,7 @@ internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, boo
         byte[] bytes = [.. Magic, .. new byte[sizeof(ulong)], .. Encoding.UTF8.GetBytes(DataDirectory), .. new byte[sizeof(uint)]];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(Magic.Length), Incarnation);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(^sizeof(uint)), Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))));
-        TemporaryFile.Write(directory, TemporaryFileName, IsMoveComplete ? Name : PendingFileName, bytes, overwrite: true);
+        AtomicFileWriter.Write(directory, TemporaryFileName, IsMoveComplete ? FileName : PendingFileName, bytes, overwrite: true);
         if (IsMoveComplete && directory.Exists(PendingFileName))
         {
             directory.Delete(PendingFileName);

@@ -15,5 +15,5 @@ internal sealed record NodeIdentity(string ClusterId, NodeId NodeId, ulong Incar
 
     /// <summary>Returns the incarnation that Raft messages carry. It changes if either the directory or its log is lost and recreated.</summary>
     /// <param name="logIdentity">The log's own identity.</param>
-    public long IncarnationWithLog(long logIdentity) => (long)Incarnation == logIdentity ? logIdentity : (long)Incarnation ^ logIdentity;
+    public long DeriveRaftIncarnation(long logIdentity) => (long)Incarnation == logIdentity ? logIdentity : (long)Incarnation ^ logIdentity;
 }

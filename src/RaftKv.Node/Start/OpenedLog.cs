@@ -57,7 +57,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } damageOfUnknownExtent)
         {
             log.Dispose();
-            throw StopReasons.IrreparableLog(
+            throw NodeErrorFactory.IrreparableLog(
                 $"{(damageOfUnknownExtent.Lost.Count == 0 ? "acknowledged writes" : "its term and vote")} ({damageOfUnknownExtent.File}: "
                     + $"{damageOfUnknownExtent.What})");
         }
@@ -68,8 +68,8 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     {
         try
         {
-            LogDamageRecorder.Write(log, epoch, hasQuarantinedFiles());
-            WalGroupIdMapper.ReleaseAbandoned(log);
+            LogDamageRecorder.RecordPossibleDataLoss(log, epoch, hasQuarantinedFiles());
+            WalGroupIdMapper.ReleaseEntriesOfUnusedIds(log);
             return new OpenedLog(log, corruptionError);
         }
         catch

@@ -6,24 +6,24 @@ namespace RaftKv.Node.Telemetry;
 internal sealed class CommitLatencyTracker(NodeMetrics metrics)
 {
     // Bounds the queue while there is no quorum. Later batches are not timed.
-    private const int BatchesMax = 256;
+    private const int TrackedBatchesMax = 256;
 
-    private readonly Queue<Batch> _batches = new();
+    private readonly Queue<UncommittedBatch> _uncommittedBatches = new();
 
     /// <summary>Called when a batch is queued for the disk.</summary>
-    public void OnQueued(Ready ready)
+    public void OnQueuedForDisk(Ready ready)
     {
-        if (ready.Persist is not { Entries.Length: > 0 } persist || !metrics.IsCommitLatencyEnabled || _batches.Count == BatchesMax)
+        if (ready.Persist is not { Entries.Length: > 0 } persist || !metrics.IsCommitLatencyEnabled || _uncommittedBatches.Count == TrackedBatchesMax)
             return;
-        _batches.Enqueue(new Batch(persist.Entries.Span[^1].Index, metrics.GetStartTimestamp()));
+        _uncommittedBatches.Enqueue(new UncommittedBatch(persist.Entries.Span[^1].Index, metrics.GetStartTimestamp()));
     }
 
     /// <summary>Called when entries are passed to the state machine.</summary>
     public void OnCommitted(LogIndex through)
     {
-        while (_batches.TryPeek(out Batch batch) && batch.LastIndex <= through)
-            metrics.RecordCommit(_batches.Dequeue().StartTimestamp);
+        while (_uncommittedBatches.TryPeek(out UncommittedBatch batch) && batch.LastIndex <= through)
+            metrics.RecordCommit(_uncommittedBatches.Dequeue().StartTimestamp);
     }
 
-    private readonly record struct Batch(LogIndex LastIndex, long StartTimestamp);
+    private readonly record struct UncommittedBatch(LogIndex LastIndex, long StartTimestamp);
 }

@@ -3,20 +3,20 @@ namespace RaftKv.Node.Telemetry;
 /// <summary>The durations of the log's latest flushes, kept even if metrics have no listener.</summary>
 internal sealed class FlushLatencyTracker(TimeProvider clock)
 {
-    private const int FlushesMax = 64;
+    private const int SampleCountMax = 64;
 
-    private static readonly TimeSpan AgeMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan SampleAgeMax = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
-    private readonly (long Start, long End)[] _flushes = new (long, long)[FlushesMax];
+    private readonly (long Start, long End)[] _flushes = new (long, long)[SampleCountMax];
     private long _count;
 
     /// <summary>Records a flush that has just ended.</summary>
-    public void Add(long startTimestamp)
+    public void RecordFlush(long startTimestamp)
     {
         long endTimestamp = clock.GetTimestamp();
         lock (_lock)
-            _flushes[_count++ % FlushesMax] = (startTimestamp, endTimestamp);
+            _flushes[_count++ % SampleCountMax] = (startTimestamp, endTimestamp);
     }
 
     /// <summary>Returns the number of recent flushes and their median duration, which a single pause does not affect.</summary>
@@ -24,10 +24,11 @@ internal sealed class FlushLatencyTracker(TimeProvider clock)
     {
         (long Start, long End)[] flushes;
         lock (_lock)
-            flushes = _flushes[..(int)Math.Min(_count, FlushesMax)];
+            flushes = _flushes[..(int)Math.Min(_count, SampleCountMax)];
         TimeSpan[] durations =
         [
-            .. flushes.Where(flush => clock.GetElapsedTime(flush.End) < AgeMax).Select(flush => clock.GetElapsedTime(flush.Start, flush.End)).Order(),
+            .. flushes.Where(flush => clock.GetElapsedTime(flush.End) < SampleAgeMax).Select(
+                flush => clock.GetElapsedTime(flush.Start, flush.End)).Order(),
         ];
         return (durations.Length, durations.Length == 0 ? TimeSpan.Zero : durations[(durations.Length - 1) / 2]);
     }

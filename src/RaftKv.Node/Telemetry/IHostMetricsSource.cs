@@ -12,10 +12,10 @@ internal interface IHostMetricsSource
     int InputQueueLength { get; }
 
     /// <summary>How many jobs wait for the log's thread.</summary>
-    int WriteQueueLength { get; }
+    int LogWriteQueueLength { get; }
 
     /// <summary>Whether a write is waiting for disk space.</summary>
-    bool IsLogFull { get; }
+    bool IsLogDiskFull { get; }
 
     /// <summary>Returns the usage of each part of the memory budget.</summary>
     IReadOnlyList<MemoryQuotaUsage> GetMemoryUsage();

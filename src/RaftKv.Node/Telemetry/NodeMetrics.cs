@@ -14,19 +14,19 @@ namespace RaftKv.Node.Telemetry;
 /// </remarks>
 internal sealed class NodeMetrics : IDisposable
 {
-    public const string Name = "RaftKv.Node";
+    public const string MeterName = "RaftKv.Node";
 
     private readonly Meter _meter;
     private readonly Counter<long> _proposals;
     private readonly Counter<long> _reads;
-    private readonly Counter<long> _refusals;
+    private readonly Counter<long> _refusedRequests;
     private readonly Counter<long> _elections;
     private readonly Counter<long> _leaderChanges;
     private readonly Counter<long> _faults;
     private readonly Counter<long> _messageDrops;
     private readonly Counter<long> _connectionsRefused;
     private readonly Counter<long> _repairedEntries;
-    private readonly Counter<long> _attestedSlices;
+    private readonly Counter<long> _comparedStateSlices;
     private readonly Counter<long> _stateRebuilds;
     private readonly Counter<long> _snapshotFetches;
     private readonly Counter<long> _membershipDecisions;
@@ -45,20 +45,20 @@ internal sealed class NodeMetrics : IDisposable
     {
         _clock = options.TimeProvider;
         FlushLatency = new FlushLatencyTracker(_clock);
-        _meter = new Meter(new MeterOptions(Name)
+        _meter = new Meter(new MeterOptions(MeterName)
         {
             Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", options.NodeId.Value)],
         });
         _proposals = _meter.CreateCounter<long>("raftkv.proposals", "{proposal}");
         _reads = _meter.CreateCounter<long>("raftkv.reads", "{read}");
-        _refusals = _meter.CreateCounter<long>("raftkv.refusals", "{request}");
+        _refusedRequests = _meter.CreateCounter<long>("raftkv.refusals", "{request}");
         _elections = _meter.CreateCounter<long>("raftkv.elections", "{election}");
         _leaderChanges = _meter.CreateCounter<long>("raftkv.leader.changes", "{change}");
         _faults = _meter.CreateCounter<long>("raftkv.faults", "{fault}");
         _messageDrops = _meter.CreateCounter<long>("raftkv.peer.drops", "{event}");
         _connectionsRefused = _meter.CreateCounter<long>("raftkv.connection.refusals", "{connection}");
         _repairedEntries = _meter.CreateCounter<long>("raftkv.log.mended", "{entry}");
-        _attestedSlices = _meter.CreateCounter<long>("raftkv.state.attested", "{slice}");
+        _comparedStateSlices = _meter.CreateCounter<long>("raftkv.state.attested", "{slice}");
         _stateRebuilds = _meter.CreateCounter<long>("raftkv.state.rebuilt", "{rebuild}");
         _snapshotFetches = _meter.CreateCounter<long>("raftkv.state.fetched", "{transfer}");
         _membershipDecisions = _meter.CreateCounter<long>("raftkv.membership.decisions", "{decision}");
@@ -86,8 +86,8 @@ internal sealed class NodeMetrics : IDisposable
     {
         _meter.CreateObservableGauge("raftkv.groups", () => host.Groups.Count(), "{group}");
         _meter.CreateObservableGauge("raftkv.loop.queue", () => host.InputQueueLength, "{input}");
-        _meter.CreateObservableGauge("raftkv.log.queue", () => host.WriteQueueLength, "{write}");
-        _meter.CreateObservableGauge("raftkv.log.full", () => host.IsLogFull ? 1 : 0, "{log}");
+        _meter.CreateObservableGauge("raftkv.log.queue", () => host.LogWriteQueueLength, "{write}");
+        _meter.CreateObservableGauge("raftkv.log.full", () => host.IsLogDiskFull ? 1 : 0, "{log}");
         _meter.CreateObservableGauge("raftkv.memory.limit", () => MeasureMemory(host, static part => part.BytesMax), "By");
         _meter.CreateObservableGauge("raftkv.memory.used", () => MeasureMemory(host, static part => part.UsedBytes), "By");
         AddGroupGauge("raftkv.role", "{role}", host, group => (long)group.Status.Raft.Role);
@@ -105,12 +105,12 @@ internal sealed class NodeMetrics : IDisposable
         AddGroupGauge("raftkv.log.length", "{entry}", host,
             group => group.Status.Raft.Last.Index.Value - group.Status.Raft.Base.Index.Value);
         AddGroupGauge("raftkv.log.repairing", "{group}", host, group => group.Status.IsRepairing ? 1 : 0);
-        AddGroupGauge("raftkv.disk.short", "{group}", host, group => group.IsShortOfSpace ? 1 : 0);
+        AddGroupGauge("raftkv.disk.short", "{group}", host, group => group.IsLowOnDiskSpace ? 1 : 0);
         AddGroupGauge("raftkv.state.rebuilding", "{group}", host, group => group.Status.IsRebuilding ? 1 : 0);
         AddGroupGauge("raftkv.proposals.pending", "{proposal}", host, group => group.Status.PendingProposals);
         AddGroupGauge("raftkv.reads.pending", "{read}", host, group => group.Status.PendingReads);
         AddGroupGauge("raftkv.apply.queue", "{page}", host, group => group.ApplyQueueLength);
-        _meter.CreateObservableGauge("raftkv.peer.lag", () => host.Groups.SelectMany(PeerLags), "{entry}");
+        _meter.CreateObservableGauge("raftkv.peer.lag", () => host.Groups.SelectMany(MeasurePeerLags), "{entry}");
     }
 
     public void RecordMembershipDecision() => _membershipDecisions.Add(1);
@@ -130,7 +130,8 @@ internal sealed class NodeMetrics : IDisposable
     }
 
     /// <summary>Counts a request that was rejected before it began.</summary>
-    public void RecordRefusedRequest(RaftKvError error) => _refusals.Add(1, new KeyValuePair<string, object?>("raftkv.error", error.ToString()));
+    public void RecordRefusedRequest(RaftKvError error) =>
+        _refusedRequests.Add(1, new KeyValuePair<string, object?>("raftkv.error", error.ToString()));
 
     public void RecordElection() => _elections.Add(1);
 
@@ -145,7 +146,7 @@ internal sealed class NodeMetrics : IDisposable
     public void RecordRepairedEntries(int entryCount) => _repairedEntries.Add(entryCount);
 
     /// <summary>A slice of the state was compared.</summary>
-    public void RecordAttestation(string outcome) => _attestedSlices.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
+    public void RecordAttestation(string outcome) => _comparedStateSlices.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
 
     public void RecordStateRebuild() => _stateRebuilds.Add(1);
 
@@ -166,7 +167,7 @@ internal sealed class NodeMetrics : IDisposable
 
     public void RecordLogWrite(long bytes, long startTimestamp)
     {
-        FlushLatency.Add(startTimestamp);
+        FlushLatency.RecordFlush(startTimestamp);
         _logWriteBytes.Record(bytes);
         _logWriteSeconds.Record(SecondsSince(startTimestamp));
     }
@@ -176,7 +177,7 @@ internal sealed class NodeMetrics : IDisposable
     private static IEnumerable<Measurement<long>> MeasureMemory(IHostMetricsSource host, Func<MemoryQuotaUsage, long> value) =>
         host.GetMemoryUsage().Select(part => new Measurement<long>(value(part), new KeyValuePair<string, object?>("raftkv.part", part.Name)));
 
-    private static IEnumerable<Measurement<long>> PeerLags(IGroupMetricsSource group)
+    private static IEnumerable<Measurement<long>> MeasurePeerLags(IGroupMetricsSource group)
     {
         RaftStatus status = group.Status.Raft;
         foreach (PeerStatus peer in status.Peers)

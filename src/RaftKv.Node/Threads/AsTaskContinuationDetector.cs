@@ -9,13 +9,13 @@ namespace RaftKv;
 internal static class AsTaskContinuationDetector
 {
     /// <summary>For value tasks without a result.</summary>
-    public static Action<object?>? Continuation { get; } = CapturingTaskSource.Capture();
+    public static Action<object?>? AsTaskContinuation { get; } = CapturingTaskSource.CaptureAsTaskContinuation();
 
     private sealed class CapturingTaskSource : IValueTaskSource
     {
         private Action<object?>? _capturedContinuation;
 
-        public static Action<object?>? Capture()
+        public static Action<object?>? CaptureAsTaskContinuation()
         {
             CapturingTaskSource capturingSource = new();
             _ = new ValueTask(capturingSource, 0).AsTask();
@@ -40,7 +40,7 @@ internal static class AsTaskContinuationDetector
         {
         }
 
-        public static Action<object?>? Continuation { get; } = Capture();
+        public static Action<object?>? AsTaskContinuation { get; } = CaptureAsTaskContinuation();
 
         public T GetResult(short token) =>
             throw new InvalidOperationException("GetResult was called on a placeholder ValueTask that never completes.");
@@ -50,7 +50,7 @@ internal static class AsTaskContinuationDetector
         public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
             _capturedContinuation = continuation;
 
-        private static Action<object?>? Capture()
+        private static Action<object?>? CaptureAsTaskContinuation()
         {
             CapturingResultTaskSource<T> capturingSource = new();
             _ = new ValueTask<T>(capturingSource, 0).AsTask();

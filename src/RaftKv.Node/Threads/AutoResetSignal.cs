@@ -30,11 +30,11 @@ internal sealed class AutoResetSignal
     public void Wait()
     {
         while (Interlocked.CompareExchange(ref _state[0], WaitingState, UnsignaledState) != SignaledState)
-            BlockWhileWaiting();
+            BlockUntilSignaled();
         Interlocked.Exchange(ref _state[0], UnsignaledState);
     }
 
-    private void BlockWhileWaiting()
+    private void BlockUntilSignaled()
     {
         if (Futex.IsSupported)
         {

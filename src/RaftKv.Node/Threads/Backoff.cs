@@ -15,10 +15,10 @@ internal sealed class Backoff(TimeSpan initialDelay, TimeSpan maxDelay, Func<dou
         new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1), new SplittableRandom(seed).NextDouble);
 
     /// <summary>Returns the delay after a number of consecutive failures, counted from 1, for callers that keep the count.</summary>
-    public static TimeSpan Delay(TimeSpan initialDelay, TimeSpan maxDelay, long failureCount) =>
+    public static TimeSpan DelayAfterFailures(TimeSpan initialDelay, TimeSpan maxDelay, long failureCount) =>
         TimeSpan.FromTicks((long)Math.Min(initialDelay.Ticks * Math.Pow(2, Math.Min(failureCount - 1, 62)), maxDelay.Ticks));
 
-    public TimeSpan NextDelay() => Delay(initialDelay, maxDelay, ++_failureCount) * (random is null ? 1 : 0.5 + (random() / 2));
+    public TimeSpan NextDelay() => DelayAfterFailures(initialDelay, maxDelay, ++_failureCount) * (random is null ? 1 : 0.5 + (random() / 2));
 
     public void Reset() => _failureCount = 0;
 }

@@ -5,7 +5,7 @@ internal sealed class BlockingJobRunner(TimeProvider clock)
 {
     public TimeProvider Clock => clock;
 
-    public Scheduler Scheduler { get; } = Scheduler.Of(clock);
+    public Scheduler Scheduler { get; } = Scheduler.FromTimeProvider(clock);
 
     public Task Run(Func<Task> job) => Scheduler.RunAsync(job);
 

@@ -3,7 +3,7 @@ namespace RaftKv;
 /// <summary>Wraps a clock so that exceptions from its timer callbacks go to a handler. Otherwise they would terminate the host process.</summary>
 internal sealed class ExceptionCatchingTimeProvider(TimeProvider clock, Action<Exception> onError) : TimeProvider
 {
-    public TimeProvider Clock => clock;
+    public TimeProvider InnerClock => clock;
 
     public override long TimestampFrequency => clock.TimestampFrequency;
 
@@ -14,9 +14,9 @@ internal sealed class ExceptionCatchingTimeProvider(TimeProvider clock, Action<E
     public override DateTimeOffset GetUtcNow() => clock.GetUtcNow();
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        clock.CreateTimer(timerState => Fire(callback, timerState), state, dueTime, period);
+        clock.CreateTimer(timerState => InvokeAndReportErrors(callback, timerState), state, dueTime, period);
 
-    private void Fire(TimerCallback callback, object? state)
+    private void InvokeAndReportErrors(TimerCallback callback, object? state)
     {
         try
         {

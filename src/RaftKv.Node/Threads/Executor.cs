@@ -10,7 +10,7 @@ internal abstract class Executor
 {
     /// <summary>Creates an executor.</summary>
     /// <param name="hasSyncContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
-    protected Executor(bool hasSyncContext) => SyncContext = hasSyncContext ? new ExecutorContext(this) : null;
+    protected Executor(bool hasSyncContext) => SyncContext = hasSyncContext ? new ExecutorSynchronizationContext(this) : null;
 
     /// <summary>The approximate number of jobs that wait to run.</summary>
     public abstract int QueueLength { get; }
@@ -18,9 +18,9 @@ internal abstract class Executor
     /// <summary>The synchronization context that jobs must run in, or null if this executor does not provide one.</summary>
     protected SynchronizationContext? SyncContext { get; }
 
-    public void Add(IPoolWorkItem work) => Add(new Job(static work => ((IPoolWorkItem)work!).Run(), work));
+    public void Enqueue(IPoolWorkItem work) => Enqueue(new Job(static work => ((IPoolWorkItem)work!).Run(), work));
 
-    public void Add(Action work) => Add(new Job(static work => ((Action)work!)(), work));
+    public void Enqueue(Action work) => Enqueue(new Job(static work => ((Action)work!)(), work));
 
     /// <summary>Starts a job that resumes on this executor after each <c>await</c>, and completes with it.</summary>
     public Task RunAsync(Func<Task> job) => RunAsync(async () =>
@@ -34,7 +34,7 @@ internal abstract class Executor
     {
         Invariant.Check(SyncContext is not null);
         TaskCompletionSource<T> completion = new();
-        Add(() => _ = RunAndCompleteAsync(job, completion));
+        Enqueue(() => _ = RunAndCompleteAsync(job, completion));
         return completion.Task;
     }
 
@@ -45,7 +45,7 @@ internal abstract class Executor
     public async ValueTask PauseAsync(TimeSpan duration, TimeProvider time, CancellationToken stopping)
     {
         await InterruptibleDelay.WaitAsync(duration, time, stopping).InPlace();
-        await new ResumeAwaiter(this);
+        await new SwitchToExecutorAwaiter(this);
     }
 
     /// <summary>
@@ -59,7 +59,7 @@ internal abstract class Executor
     /// <summary>Ends the threads once no job is left, and completes when they have ended.</summary>
     public abstract Task StopAsync();
 
-    protected abstract void Add(Job job);
+    protected abstract void Enqueue(Job job);
 
     private static async Task RunAndCompleteAsync<T>(Func<Task<T>> job, TaskCompletionSource<T> completion)
     {
@@ -78,13 +78,13 @@ internal abstract class Executor
         public void Run() => work(state);
     }
 
-    private readonly struct ResumeAwaiter(Executor executor) : INotifyCompletion
+    private readonly struct SwitchToExecutorAwaiter(Executor executor) : INotifyCompletion
     {
         public bool IsCompleted => false;
 
-        public ResumeAwaiter GetAwaiter() => this;
+        public SwitchToExecutorAwaiter GetAwaiter() => this;
 
-        public void OnCompleted(Action continuation) => executor.Add(continuation);
+        public void OnCompleted(Action continuation) => executor.Enqueue(continuation);
 
         public void GetResult()
         {
@@ -92,10 +92,10 @@ internal abstract class Executor
         }
     }
 
-    // Like DedicatedThread, it keeps the application's continuations off the thread.
-    private sealed class ExecutorContext(Executor executor) : SynchronizationContext
+    // Like DedicatedThreadContext, it keeps the application's continuations off the thread.
+    private sealed class ExecutorSynchronizationContext(Executor executor) : SynchronizationContext
     {
-        public override void Post(SendOrPostCallback d, object? state) => executor.Add(new Job(d, state));
+        public override void Post(SendOrPostCallback d, object? state) => executor.Enqueue(new Job(d, state));
 
         public override SynchronizationContext CreateCopy() => this;
     }

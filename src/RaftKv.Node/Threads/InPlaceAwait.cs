@@ -25,7 +25,7 @@ internal static class InPlaceAwait
         where TAwaiter : struct, ICriticalNotifyCompletion
     {
         SynchronizationContext? previousContext = SynchronizationContext.Current;
-        SynchronizationContext.SetSynchronizationContext(InlineContext.Instance);
+        SynchronizationContext.SetSynchronizationContext(InlineSynchronizationContext.Instance);
         try
         {
             awaiter.UnsafeOnCompleted(continuation);
@@ -64,9 +64,9 @@ internal static class InPlaceAwait
         public void UnsafeOnCompleted(Action continuation) => RegisterContinuation(awaiter, continuation);
     }
 
-    private sealed class InlineContext : SynchronizationContext
+    private sealed class InlineSynchronizationContext : SynchronizationContext
     {
-        public static InlineContext Instance { get; } = new();
+        public static InlineSynchronizationContext Instance { get; } = new();
 
         public override void Post(SendOrPostCallback d, object? state) => d(state);
     }

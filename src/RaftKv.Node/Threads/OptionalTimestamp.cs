@@ -12,10 +12,10 @@ internal sealed class OptionalTimestamp
     public bool IsSet => Volatile.Read(ref _timestamp) != Unset;
 
     /// <summary>Records the current time, and returns whether it is the first that was recorded.</summary>
-    public bool Set(TimeProvider time) => Interlocked.Exchange(ref _timestamp, time.GetTimestamp()) == Unset;
+    public bool SetToNow(TimeProvider time) => Interlocked.Exchange(ref _timestamp, time.GetTimestamp()) == Unset;
 
     /// <summary>Records the current time, unless a time is already recorded.</summary>
-    public void SetOnce(TimeProvider time) => Interlocked.CompareExchange(ref _timestamp, time.GetTimestamp(), Unset);
+    public void SetToNowIfUnset(TimeProvider time) => Interlocked.CompareExchange(ref _timestamp, time.GetTimestamp(), Unset);
 
     /// <summary>Returns the time since the event, or null if none is recorded. Null is neither less nor greater than any duration.</summary>
     public TimeSpan? Elapsed(TimeProvider time) =>

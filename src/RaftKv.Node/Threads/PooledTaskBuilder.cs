@@ -55,7 +55,7 @@ internal struct PooledTaskBuilder<T>
     {
         if (_source is not StateMachineBox<TMethod> box)
         {
-            _source = box = SharedPool<StateMachineBox<TMethod>>.Rent();
+            _source = box = SharedObjectPool<StateMachineBox<TMethod>>.Rent();
             box.StateMachine = stateMachine;
         }
         box.Context = ExecutionContext.Capture();
@@ -87,7 +87,7 @@ internal struct PooledTaskBuilder<T>
         {
             (StateMachine, Context) = (default, null);
             if (!IsVersionExhausted)
-                SharedPool<StateMachineBox<TMethod>>.Return(this);
+                SharedObjectPool<StateMachineBox<TMethod>>.Return(this);
         }
 
         private void Run()

@@ -26,7 +26,7 @@ internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskS
             _cancellation = token.UnsafeRegister(static (completion, token) => ((RequestCompletionSource<T>)completion!).Cancel(token), this);
     }
 
-    /// <summary>Called on a thread that is marked by <see cref="DedicatedThread"/>.</summary>
+    /// <summary>Called on a thread that is marked by <see cref="DedicatedThreadContext"/>.</summary>
     public void Succeed(T result)
     {
         // The request is reusable only if its cancellation callback has not started, because the callback refers to it. Only this call can then end
@@ -52,7 +52,7 @@ internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskS
 
     private void Cancel(CancellationToken token)
     {
-        using DedicatedThread.SynchronizationContextScope scope = DedicatedThread.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = DedicatedThreadContext.MarkCurrentThread();
         TryFail(new TaskCanceledException(null, null, token));
     }
 }

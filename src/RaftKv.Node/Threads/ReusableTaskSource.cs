@@ -19,7 +19,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     private static readonly Action<object?> _wakeWaiterCallback = static waiter => ((ManualResetEventSlim)waiter!).Set();
     private static readonly SendOrPostCallback _continueCallback = static source => ((ReusableTaskSource<T>)source!).InvokeContinuation();
 
-    private int _phase;
+    private int _completionPhase;
     private int _isCompletionReserved;
     private T? _result;
     private ExceptionDispatchInfo? _failure;
@@ -27,7 +27,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     // The caller's continuation and its contexts. Written before the phase becomes Awaited.
     private Action<object?>? _continuation;
     private object? _continuationState;
-    private object? _scheduler;
+    private object? _continuationScheduler;
     private ExecutionContext? _executionContext;
 
     /// <summary>The token of the current use.</summary>
@@ -62,7 +62,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     public ValueTaskSourceStatus GetStatus(short token)
     {
         ValidateToken(token);
-        if (Volatile.Read(ref _phase) != CompletedPhase)
+        if (Volatile.Read(ref _completionPhase) != CompletedPhase)
             return ValueTaskSourceStatus.Pending;
         return _failure?.SourceException switch
         {
@@ -76,11 +76,11 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     {
         ValidateToken(token);
         if ((flags & ValueTaskSourceOnCompletedFlags.UseSchedulingContext) != 0)
-            _scheduler = CurrentScheduler();
+            _continuationScheduler = CurrentScheduler();
         if ((flags & ValueTaskSourceOnCompletedFlags.FlowExecutionContext) != 0)
             _executionContext = ExecutionContext.Capture();
         (_continuation, _continuationState) = (continuation, state);
-        int previousPhase = Interlocked.CompareExchange(ref _phase, AwaitedPhase, PendingPhase);
+        int previousPhase = Interlocked.CompareExchange(ref _completionPhase, AwaitedPhase, PendingPhase);
         if (previousPhase == AwaitedPhase)
             throw new InvalidOperationException("A ValueTask was awaited twice concurrently. Await it once, or call AsTask.");
         if (previousPhase == CompletedPhase)
@@ -90,11 +90,11 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     public T GetResult(short token)
     {
         ValidateToken(token);
-        if (Volatile.Read(ref _phase) != CompletedPhase)
+        if (Volatile.Read(ref _completionPhase) != CompletedPhase)
             Wait(token);
         (T? result, ExceptionDispatchInfo? failure) = (_result, _failure);
-        (_result, _failure, _continuation, _continuationState, _scheduler, _executionContext) = (default, null, null, null, null, null);
-        (_phase, _isCompletionReserved) = (PendingPhase, 0);
+        (_result, _failure, _continuation, _continuationState, _continuationScheduler, _executionContext) = (default, null, null, null, null, null);
+        (_completionPhase, _isCompletionReserved) = (PendingPhase, 0);
         Version++;
         OnResultConsumed();
         failure?.Throw();
@@ -118,19 +118,19 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     // After the exchange, the caller may take the result and reuse the object, so touch it only if a continuation was registered.
     private void SignalCompletion()
     {
-        if (Interlocked.Exchange(ref _phase, CompletedPhase) == AwaitedPhase)
+        if (Interlocked.Exchange(ref _completionPhase, CompletedPhase) == AwaitedPhase)
             ScheduleContinuation(CanRunInline());
     }
 
     private void ScheduleContinuation(bool canRunInline)
     {
         // Run these inline, because they are not application code: one wakes a blocked thread, and the others complete a task that schedules its own.
-        if (_continuation == _wakeWaiterCallback || _continuation == AsTaskContinuationDetector.CapturingResultTaskSource<T>.Continuation
-            || _continuation == AsTaskContinuationDetector.Continuation)
+        if (_continuation == _wakeWaiterCallback || _continuation == AsTaskContinuationDetector.CapturingResultTaskSource<T>.AsTaskContinuation
+            || _continuation == AsTaskContinuationDetector.AsTaskContinuation)
             InvokeContinuation();
-        else if (_scheduler is SynchronizationContext context)
+        else if (_continuationScheduler is SynchronizationContext context)
             context.Post(_continueCallback, this);
-        else if (_scheduler is TaskScheduler scheduler)
+        else if (_continuationScheduler is TaskScheduler scheduler)
             Task.Factory.StartNew(
                 static source => ((ReusableTaskSource<T>)source!).InvokeContinuation(), this, default, TaskCreationOptions.DenyChildAttach,
                 scheduler);

@@ -10,14 +10,14 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>How many jobs can run in parallel.</summary>
     public abstract int ProcessorCount { get; }
 
-    /// <summary>The synchronization context that <see cref="EnterContext"/> sets.</summary>
+    /// <summary>The synchronization context that <see cref="MarkCurrentThread"/> sets.</summary>
     protected abstract SynchronizationContext? Context { get; }
 
     /// <summary>Returns the scheduler behind a clock. For a clock that the application provides, that is the scheduler with real threads.</summary>
-    public static Scheduler Of(TimeProvider time) => time switch
+    public static Scheduler FromTimeProvider(TimeProvider time) => time switch
     {
         Scheduler scheduler => scheduler,
-        ExceptionCatchingTimeProvider wrapper => Of(wrapper.Clock),
+        ExceptionCatchingTimeProvider wrapper => FromTimeProvider(wrapper.InnerClock),
         _ => ThreadScheduler.Instance,
     };
 
@@ -44,7 +44,7 @@ internal abstract class Scheduler : TimeProvider
     public abstract long NextRandom();
 
     /// <summary>
-    /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThread"/>.
+    /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThreadContext"/>.
     /// </summary>
-    public DedicatedThread.SynchronizationContextScope EnterContext() => new(Context);
+    public DedicatedThreadContext.SynchronizationContextScope MarkCurrentThread() => new(Context);
 }

@@ -3,7 +3,9 @@ using System.Security.Cryptography;
 
 namespace RaftKv.Node.Threads;
 
-/// <summary>The scheduler of production: dedicated threads, <see cref="ThreadTimeProvider"/> and the operating system's random numbers.</summary>
+/// <summary>
+/// The scheduler of production: dedicated threads, <see cref="TimerThreadTimeProvider"/> and the operating system's random numbers.
+/// </summary>
 internal sealed class ThreadScheduler : Scheduler
 {
     private ThreadScheduler()
@@ -14,14 +16,14 @@ internal sealed class ThreadScheduler : Scheduler
 
     public override int ProcessorCount => Environment.ProcessorCount;
 
-    public override long TimestampFrequency => ThreadTimeProvider.Instance.TimestampFrequency;
+    public override long TimestampFrequency => TimerThreadTimeProvider.Instance.TimestampFrequency;
 
-    protected override SynchronizationContext Context => DedicatedThread.MarkerContext;
+    protected override SynchronizationContext Context => DedicatedThreadContext.MarkerContext;
 
-    public override long GetTimestamp() => ThreadTimeProvider.Instance.GetTimestamp();
+    public override long GetTimestamp() => TimerThreadTimeProvider.Instance.GetTimestamp();
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        ThreadTimeProvider.Instance.CreateTimer(callback, state, dueTime, period);
+        TimerThreadTimeProvider.Instance.CreateTimer(callback, state, dueTime, period);
 
     // The kind comes before the owner, because Linux shows only 15 characters of a thread's name.
     public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) => new WorkerPool(

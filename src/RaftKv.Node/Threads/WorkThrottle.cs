@@ -29,18 +29,18 @@ internal sealed class WorkThrottle(TimeProvider clock, Action<TimeSpan> sleep, i
     public void ThrottleAfterStep()
     {
         long now = clock.GetTimestamp();
-        _pendingSleep += Clamp(clock.GetElapsedTime(_lastStepAt, now) - (processorCount > 1 ? UnthrottledStepDuration : TimeSpan.Zero));
+        _pendingSleep += ClampToSleepMax(clock.GetElapsedTime(_lastStepAt, now) - (processorCount > 1 ? UnthrottledStepDuration : TimeSpan.Zero));
         if (_pendingSleep >= SleepMin)
         {
             // Timers can be coarse (15.6 ms on Windows). Time that is overslept is deducted from the next pause.
-            sleep(Clamp(_pendingSleep));
+            sleep(ClampToSleepMax(_pendingSleep));
             long wokeAt = clock.GetTimestamp();
-            _pendingSleep = -Clamp(clock.GetElapsedTime(now, wokeAt) - Clamp(_pendingSleep));
+            _pendingSleep = -ClampToSleepMax(clock.GetElapsedTime(now, wokeAt) - ClampToSleepMax(_pendingSleep));
             now = wokeAt;
         }
         _lastStepAt = now;
         RecordProgress();
     }
 
-    private static TimeSpan Clamp(TimeSpan length) => TimeSpan.FromTicks(Math.Clamp(length.Ticks, 0, SleepMax.Ticks));
+    private static TimeSpan ClampToSleepMax(TimeSpan length) => TimeSpan.FromTicks(Math.Clamp(length.Ticks, 0, SleepMax.Ticks));
 }

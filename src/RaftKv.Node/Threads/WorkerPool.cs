@@ -23,11 +23,11 @@ internal sealed class WorkerPool : Executor
     private bool _isStopping;
 
     // Whether a thread has taken a job since the last call to AddThreadIfBlocked.
-    private bool _hasTakenJob;
+    private bool _hasTakenJobSinceStallCheck;
 
     // Threads that were started or woken, and have not looked for a job yet. While there is one, jobs wait for the CPU and not for a thread.
     private int _wakingThreadCount;
-    private ITimer? _stallTimer;
+    private ITimer? _stallCheckTimer;
 
     /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
@@ -51,7 +51,7 @@ internal sealed class WorkerPool : Executor
 
     public override int QueueLength => _queuedJobs.Count;
 
-    protected override void Add(Job job)
+    protected override void Enqueue(Job job)
     {
         AutoResetSignal? idleThreadSignal;
         lock (_lock)
@@ -62,7 +62,7 @@ internal sealed class WorkerPool : Executor
             else if (_threadCount < _threadsMax)
                 StartThread();
             else if (DetectsStalls)
-                _stallTimer ??= ThreadTimeProvider.Instance.CreateTimer(
+                _stallCheckTimer ??= TimerThreadTimeProvider.Instance.CreateTimer(
                     static pool => ((WorkerPool)pool!).AddThreadIfBlocked(), this, StallCheckInterval, StallCheckInterval);
         }
         idleThreadSignal?.Set();
@@ -73,11 +73,11 @@ internal sealed class WorkerPool : Executor
     {
         lock (_lock)
         {
-            if (!_hasTakenJob && _wakingThreadCount == 0 && _queuedJobs.Count > 0 && _threadCount < _threadsMax + ExtraThreadsMax)
+            if (!_hasTakenJobSinceStallCheck && _wakingThreadCount == 0 && _queuedJobs.Count > 0 && _threadCount < _threadsMax + ExtraThreadsMax)
                 StartThread();
-            _hasTakenJob = false;
+            _hasTakenJobSinceStallCheck = false;
             if (_queuedJobs.Count == 0)
-                Interlocked.Exchange(ref _stallTimer, null)?.Dispose();
+                Interlocked.Exchange(ref _stallCheckTimer, null)?.Dispose();
         }
     }
 
@@ -98,12 +98,12 @@ internal sealed class WorkerPool : Executor
 
     private void StartThread()
     {
-        DedicatedThread.Start(_name, Run);
+        DedicatedThreadContext.StartMarkedThread(_name, RunWorkerLoop);
         _threadCount++;
         _wakingThreadCount++;
     }
 
-    private void Run()
+    private void RunWorkerLoop()
     {
         if (SyncContext is not null)
             SynchronizationContext.SetSynchronizationContext(SyncContext);
@@ -131,7 +131,7 @@ internal sealed class WorkerPool : Executor
                 _wakingThreadCount -= isWaking ? 1 : 0;
                 if (_queuedJobs.TryDequeue(out Job work))
                 {
-                    _hasTakenJob = true;
+                    _hasTakenJobSinceStallCheck = true;
                     return work;
                 }
                 // An extra thread stays while others are stuck, so that the next job does not wait for a new one.

@@ -5,17 +5,17 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Logs connection events, each distinct line at most once per <see cref="SuppressionInterval"/>. Members and unknown clients that reconnect several
-/// times a second would otherwise flood the log. The number of suppressed lines is logged at the end of each interval.
+/// Logs connection events, each distinct line at most once per <see cref="RepeatSuppressionInterval"/>. Members and unknown clients that reconnect
+/// several times a second would otherwise flood the log. The number of suppressed lines is logged at the end of each interval.
 /// </summary>
 internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider clock) : IDisposable
 {
-    public static readonly TimeSpan SuppressionInterval = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan RepeatSuppressionInterval = TimeSpan.FromMinutes(1);
 
     // Beyond this many distinct lines, all others share one, which bounds the memory that clients with changing addresses can use.
-    private const int DistinctLinesMax = 256;
+    private const int DistinctMessagesMax = 256;
 
-    private const string OverflowLine = "it closed connections from many other addresses";
+    private const string TooManyAddressesMessage = "it closed connections from many other addresses";
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, (long ReportedAt, int Omitted)> _suppressionByLine = [];
@@ -67,11 +67,11 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
     {
         lock (_lock)
         {
-            if (!_suppressionByLine.ContainsKey(line) && _suppressionByLine.Count >= DistinctLinesMax)
-                line = OverflowLine;
+            if (!_suppressionByLine.ContainsKey(line) && _suppressionByLine.Count >= DistinctMessagesMax)
+                line = TooManyAddressesMessage;
             long now = clock.GetTimestamp();
             if (!_suppressionByLine.TryGetValue(line, out (long ReportedAt, int Omitted) suppression)
-                || (suppression.Omitted == 0 && clock.GetElapsedTime(suppression.ReportedAt, now) >= SuppressionInterval))
+                || (suppression.Omitted == 0 && clock.GetElapsedTime(suppression.ReportedAt, now) >= RepeatSuppressionInterval))
             {
                 _suppressionByLine[line] = (now, 0);
                 return true;
@@ -80,7 +80,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
             if (!_isDisposed)
             {
                 _timer ??= clock.CreateTimer(
-                    static state => ((ConnectionLogger)state!).LogSuppressedCounts(), this, SuppressionInterval, Timeout.InfiniteTimeSpan);
+                    static state => ((ConnectionLogger)state!).LogSuppressedCounts(), this, RepeatSuppressionInterval, Timeout.InfiniteTimeSpan);
             }
             return false;
         }
@@ -102,7 +102,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
                 _suppressionByLine[line] = (clock.GetTimestamp(), 0);
         }
         foreach ((string line, (_, int suppressedCount)) in repeatedLines)
-            NodeLog.ConnectionRepeated(logger, self, line, suppressedCount, (int)SuppressionInterval.TotalSeconds);
+            NodeLog.ConnectionRepeated(logger, self, line, suppressedCount, (int)RepeatSuppressionInterval.TotalSeconds);
     }
 
     /// <summary>Strips the port from an address. Each connection uses a new port, so lines with ports would never be recognized as repeats.</summary>

@@ -12,7 +12,7 @@ internal interface IClusterIdentityTracker
 
     /// <summary>Returns this member's statement.</summary>
     /// <param name="to">The receiver, or no node if it is unknown.</param>
-    MemberIdentityInfo IdentityInfoFor(NodeId to);
+    MemberIdentityInfo GetOwnIdentityToSend(NodeId to);
 
     /// <summary>
     /// Returns why another member's directory belongs to a different cluster, in a sentence that is the same on both sides. Returns null if there is
@@ -30,11 +30,11 @@ internal interface IClusterIdentityTracker
     void RecordHandshakeResponse(NodeId member, MemberIdentityInfo? identityInfo, bool hasCluster);
 
     /// <summary>Notes whether a process has accepted a connection at a member's address and has not finished the handshake.</summary>
-    void SetAwaitingResponse(NodeId member, bool isAwaiting);
+    void SetHandshakePending(NodeId member, bool isAwaiting);
 
     /// <summary>Reports that a handshake has revealed another process with this member's ID.</summary>
     /// <param name="details">What is known about the other process, as part of a sentence.</param>
-    void ReportDuplicate(string details);
+    void ReportDuplicateMemberId(string details);
 
     /// <summary>Called, on any thread, when this member's statement has changed, so that peers must be checked again.</summary>
     Action OnIdentityChanged { set; }

@@ -7,5 +7,5 @@ internal interface IDiscoveryProbeHandler
 {
     /// <inheritdoc cref="PeerFinder.RespondToProbe"/>
     /// <returns>The response, or null while the node is not running.</returns>
-    PeerReport? RespondToProbe(PeerReport request, string ownAddress);
+    PeerDiscoveryReport? RespondToProbe(PeerDiscoveryReport request, string ownAddress);
 }

@@ -23,7 +23,7 @@ internal sealed class InboundConnectionRouter(
             case ConnectionPurpose.Membership:
                 return _membershipServer.Serve(connection, from, findSender(from) is not null, stopping);
             case ConnectionPurpose.Discovery:
-                return probes.Serve(connection);
+                return probes.ServeProbe(connection);
             case ConnectionPurpose.Operator:
                 return _operatorServer.Serve(connection, remote, stopping);
             case ConnectionPurpose.Snapshot:
@@ -38,16 +38,16 @@ internal sealed class InboundConnectionRouter(
     {
         PeerSender? sender = findSender(from);
         sender?.InboundConnections.OnOpened(connection.PeerHasLeaseReads);
-        sender?.RetryNow();
+        sender?.SkipReconnectBackoff();
         try
         {
-            FrameStatus status = new PeerReceiver(options, from, connection, receiver).Run(stopping);
-            return status == FrameStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.Describe(status);
+            FrameReadStatus status = new PeerReceiver(options, from, connection, receiver).Run(stopping);
+            return status == FrameReadStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.Describe(status);
         }
         finally
         {
             sender?.InboundConnections.OnClosed();
-            findSender(from)?.RetryNow();
+            findSender(from)?.SkipReconnectBackoff();
         }
     }
 }

@@ -10,9 +10,9 @@ namespace RaftKv.Node.Transport;
 internal sealed class LegacyAuthenticationPolicy(TimeProvider time)
 {
     // How long to wait for a member of an earlier release to dial this one. If it knows of this member, it dials within this time.
-    private static readonly TimeSpan LegacyDialTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan WaitForLegacyDialerTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly OptionalTimestamp _firstRequestedAt = new();
+    private readonly OptionalTimestamp _legacyProofFirstRequestedAt = new();
     private volatile bool _hasLegacyMember;
     private volatile bool _hasUpgradedMember;
 
@@ -24,11 +24,11 @@ internal sealed class LegacyAuthenticationPolicy(TimeProvider time)
 
     /// <summary>Whether a proof with the unstretched secret may be sent on an outgoing connection.</summary>
     /// <remarks>Always allowed for operators and membership requests, which dial an address that a person has chosen and are never dialed.</remarks>
-    public bool IsAllowed(ConnectionPurpose purpose)
+    public bool MaySendLegacyProof(ConnectionPurpose purpose)
     {
         if (_hasLegacyMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)
             return true;
-        _firstRequestedAt.SetOnce(time);
-        return !_hasUpgradedMember && _firstRequestedAt.Elapsed(time) >= LegacyDialTimeout;
+        _legacyProofFirstRequestedAt.SetToNowIfUnset(time);
+        return !_hasUpgradedMember && _legacyProofFirstRequestedAt.Elapsed(time) >= WaitForLegacyDialerTimeout;
     }
 }

@@ -32,11 +32,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     // Held only to replace the senders. Readers use the current list without locking.
     private readonly Lock _lock = new();
     private volatile SortedList<NodeId, PeerSender> _senders = [];
-    private volatile string _ownAddress = "";
-    private volatile IReadOnlyDictionary<NodeId, LogFormatRange> _peerFormats = FrozenDictionary<NodeId, LogFormatRange>.Empty;
+    private volatile string _advertisedAddress = "";
+    private volatile IReadOnlyDictionary<NodeId, LogFormatRange> _peerLogFormats = FrozenDictionary<NodeId, LogFormatRange>.Empty;
 
     // The peers with a permanent connection, or null for all.
-    private IReadOnlyCollection<NodeId>? _permanentPeers;
+    private IReadOnlyCollection<NodeId>? _alwaysConnectedPeers;
     private bool _started;
     private bool _disposed;
 
@@ -56,10 +56,10 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         };
         _sendQueueLimiter = new SendQueueMemoryLimiter(options.QueueBytesMax);
         _snapshotServer = new SnapshotServer(options);
-        _connector = new PeerConnector(options, () => _ownAddress);
-        _snapshotFetchManager = new SnapshotFetchManager(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);
+        _connector = new PeerConnector(options, () => _advertisedAddress);
+        _snapshotFetchManager = new SnapshotFetchManager(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.PeerAddress);
         DuplicateMemberDetector duplicateDetector = new(
-            options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerProcessInstanceId) : null);
+            options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.PeerAddress, sender.PeerProcessInstanceId) : null);
         ProbeProtocol = new DiscoveryProbeProtocol(options, _connector);
         InboundConnectionRouter inboundRouter = new(options, receiver, _snapshotServer, ProbeProtocol, peer => _senders.GetValueOrDefault(peer));
         _acceptor = new ConnectionAcceptor(options, _threads, receiver, inboundRouter, duplicateDetector, IsPeer);
@@ -76,7 +76,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
 
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     internal string DescribeUnreachablePeers() => string.Join(' ', _senders.Where(pair => pair.Value.UnreachableReason is not null)
-        .Select(pair => $"Member {pair.Key} at {MemberEndPoint.ToText(pair.Value.Address)} cannot be reached: "
+        .Select(pair => $"Member {pair.Key} at {MemberEndPoint.ToText(pair.Value.PeerAddress)} cannot be reached: "
             + $"{pair.Value.UnreachableReason?.TrimEnd('.')}."));
 
     /// <summary>Starts to accept and open connections. Call it once.</summary>
@@ -87,14 +87,14 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         {
             if (!listener.IsBound)
                 throw new InvalidOperationException("The Listener of a TcpTransport must be bound to an address before the transport starts.");
-            listener.Listen(ConnectionAcceptor.Backlog);
+            listener.Listen(ConnectionAcceptor.ListenBacklog);
         }
         lock (_lock)
         {
             _started = true;
-            _threads.Add(() => _acceptor.Run(_stoppingToken));
+            _threads.Enqueue(() => _acceptor.Run(_stoppingToken));
             if (_options.Certificates is { } certificates)
-                _threads.Add(() => MonitorCertificates(certificates));
+                _threads.Enqueue(() => MonitorCertificates(certificates));
             StartSenders();
         }
     }
@@ -150,11 +150,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     }
 
     /// <inheritdoc/>
-    public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => _peerFormats;
+    public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => _peerLogFormats;
 
     /// <inheritdoc/>
     public bool HasPeerWithoutLeaseReads =>
-        _options.UsesLeaseReads && _senders.Values.Any(static sender => sender.InboundConnections.LacksLeaseReads);
+        _options.UsesLeaseReads && _senders.Values.Any(static sender => sender.InboundConnections.PeerHasLeaseReadsOff);
 
     /// <inheritdoc/>
     public void Flush()
@@ -177,20 +177,20 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             {
                 if (peer == _options.Self)
                 {
-                    _ownAddress = MemberEndPoint.Format(address);
+                    _advertisedAddress = MemberEndPoint.Format(address);
                     continue;
                 }
-                bool isUnchanged = currentSenders.TryGetValue(peer, out PeerSender? sender) && sender.Address.Equals(address);
+                bool isUnchanged = currentSenders.TryGetValue(peer, out PeerSender? sender) && sender.PeerAddress.Equals(address);
                 newSenders.Add(peer, isUnchanged ? sender! : MakeSender(peer, address, sender?.InboundConnections ?? new InboundConnectionTracker()));
             }
             _senders = newSenders;
             _sendQueueLimiter.SetPeerCount(newSenders.Count);
-            RefreshPeerFormats();
+            RefreshPeerLogFormats();
             foreach (PeerSender sender in currentSenders.Values.Except(newSenders.Values))
                 sender.Dispose();
             StartSenders();
         }
-        _acceptor.CloseNonPeers();
+        _acceptor.CloseNonPeerConnections();
     }
 
     /// <inheritdoc/>
@@ -204,11 +204,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     public void StopFetching(GroupId group) => _snapshotFetchManager.Stop(group);
 
     /// <summary>Keeps connections open to these peers only. Others are connected while there is something to send to them.</summary>
-    internal void SetPermanentPeers(IReadOnlyCollection<NodeId> peers)
+    internal void SetAlwaysConnectedPeers(IReadOnlyCollection<NodeId> peers)
     {
         lock (_lock)
         {
-            _permanentPeers = peers;
+            _alwaysConnectedPeers = peers;
             _threads.IdleThreadsMax = peers.Count == 0 ? 1 : IdleThreadsMax;
             StartSenders();
         }
@@ -219,7 +219,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
         TaskCompletionSource<MembershipCallResult> replyCompletion = new();
-        _threads.Add(() =>
+        _threads.Enqueue(() =>
         {
             using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(_stoppingToken, token);
             replyCompletion.SetResult(new MembershipClient(_connector).Send(member, address, request, linkedCancellation.Token));
@@ -259,7 +259,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         {
             try
             {
-                _options.CertificateMonitor.CloseUntrustedConnections(
+                _options.ConnectionTrustMonitor.CloseUntrustedConnections(
                     source.Current().TrustedRoots, source.CurrentForDialing().TrustedRoots, source.Policy);
                 failure = null;
             }
@@ -270,7 +270,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     NodeLog.CertificatesKept(_options.Logger, e.Message);
                 failure = e.Message;
             }
-            InterruptibleDelay.Wait(CertificateMonitor.CheckInterval, _options.Clock, _stoppingToken);
+            InterruptibleDelay.Wait(ConnectionTrustMonitor.CheckInterval, _options.Clock, _stoppingToken);
         }
     }
 
@@ -279,12 +279,12 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         if (!_started || _disposed)
             return;
         foreach ((NodeId peer, PeerSender sender) in _senders)
-            sender.Start(isPermanent: _permanentPeers?.Contains(peer) ?? true);
+            sender.Start(isPermanent: _alwaysConnectedPeers?.Contains(peer) ?? true);
     }
 
     private void ResendIdentity()
     {
-        _acceptor.CloseNonPeers();
+        _acceptor.CloseNonPeerConnections();
         foreach (PeerSender sender in _senders.Values)
             sender.ResendIdentity();
     }
@@ -293,11 +293,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         new(_options, peer, address, _connector, _sendQueueLimiter, _receiver, _threads)
         {
             InboundConnections = inbound,
-            OnFormatsChanged = RefreshPeerFormats,
+            OnFormatsChanged = RefreshPeerLogFormats,
             OnReconnected = () => _acceptor.CloseIdleConnections(peer),
         };
 
-    private void RefreshPeerFormats()
+    private void RefreshPeerLogFormats()
     {
         lock (_lock)
         {
@@ -307,7 +307,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                 if (sender.PeerFormats is { } supportedFormats)
                     formats.Add(peer, supportedFormats);
             }
-            _peerFormats = formats;
+            _peerLogFormats = formats;
         }
     }
 }

@@ -62,13 +62,13 @@ public sealed class TcpTransportOptions
     internal IReadOnlyList<Socket> Listeners => Listener is null ? [] : [Listener, .. AdditionalListeners];
 
     /// <summary>The port of <see cref="Listener"/>; 0 without one.</summary>
-    internal int Port => (Listener?.LocalEndPoint as IPEndPoint)?.Port ?? 0;
+    internal int ListenPort => (Listener?.LocalEndPoint as IPEndPoint)?.Port ?? 0;
 
     /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
     internal Func<EndPoint, IEnumerable<EndPoint>>? GetAlternativeAddresses { get; init; }
 
     /// <summary>How long an on-demand connection stays open without a message.</summary>
-    internal TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(5);
+    internal TimeSpan OnDemandConnectionIdleTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The source of snapshots for members that are far behind.</summary>
     /// <value>Default null: requests for snapshots are rejected.</value>
@@ -90,7 +90,7 @@ public sealed class TcpTransportOptions
     internal IDiscoveryProbeHandler? DiscoveryHandler { get; init; }
 
     /// <summary>The address that this node advertises in probes. If empty, each connection's local address is used.</summary>
-    internal string Address { get; init; } = "";
+    internal string AdvertisedAddress { get; init; } = "";
 
     /// <summary>Checks whether other members' directories belong to this member's cluster.</summary>
     /// <value>Default null: no statement is sent or checked.</value>
@@ -119,7 +119,7 @@ public sealed class TcpTransportOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The clock to use. Its timers must not depend on the thread pool.</summary>
-    internal TimeProvider Clock => ThreadTimeProvider.ReplaceIfSystem(Time);
+    internal TimeProvider Clock => TimerThreadTimeProvider.ReplaceIfSystem(Time);
 
     /// <summary>Receives unhandled exceptions from the transport's threads.</summary>
     internal Action<Exception>? OnUnhandledError { get; init; }
@@ -132,7 +132,7 @@ public sealed class TcpTransportOptions
     internal ConnectionLogger ConnectionLog => LazyInitializer.EnsureInitialized(ref _connectionLog, () => new ConnectionLogger(Logger, Self, Time));
 
     /// <summary>The open connections that were admitted by a certificate.</summary>
-    internal CertificateMonitor CertificateMonitor { get; } = new();
+    internal ConnectionTrustMonitor ConnectionTrustMonitor { get; } = new();
 
     /// <summary>Seeds the jitter of reconnecting; should differ between members.</summary>
     public required ulong Seed { get; init; }

@@ -16,13 +16,13 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     private readonly HostRuntime _host;
     private readonly GroupLogSink _logSink;
     private readonly StateMachineRunner _machineRunner;
-    private readonly GroupRunner _runner;
+    private readonly GroupDriverRunner _runner;
     private readonly IRevisionedMachine? _revisionedMachine;
-    private readonly DriverFactory _driverFactory;
+    private readonly NodeDriverFactory _driverFactory;
     private readonly LogEraser _eraser;
     private readonly INodeTestHooks? _testHooks;
     private readonly bool _ownsHost;
-    private readonly JoinWorker? _joinWorker;
+    private readonly ClusterJoinWorker? _joinWorker;
     private readonly CancellationTokenSource _stopCancellation = new();
     private Task? _joinTask;
     private Task? _disposeTask;
@@ -41,19 +41,20 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         Id = id;
         _host = host;
         (_ownsHost, _testHooks) = (ownsHost, options.TestHooks);
-        Publisher = new StatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
+        Publisher = new NodeStatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
         ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
         ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.MemoryBudget.RequestQuota);
         EntryStore store = new(host.Log, id, InitialConfigurationFactory.Create(members, options));
         PersistedMembership? persistedMembership = store.MembershipInLog;
-        IsConfiguredInitialMember = persistedMembership is { AreInitialMembers: true } && persistedMembership.Current.IsMember(options.NodeId)
+        IsConfiguredInitialMember = persistedMembership is { AreInitialMembers: true }
+            && persistedMembership.LatestConfiguration.IsMember(options.NodeId)
             && !host.HasBootstrapProposalFile;
         ValidateConfiguredMembers(store, persistedMembership, members, options);
         IStateMachine machine = openMachine(store);
         _revisionedMachine = machine as IRevisionedMachine;
         EnvelopePool = machine.KeepsCommands ? null : host.EnvelopePool;
         CommitLatencyTracker timer = new(host.Metrics);
-        _logSink = new GroupLogSink(host.DiskWorker, store, host.Transport, host.ReadLimiter, timer, Publisher, host.Scheduler, Post)
+        _logSink = new GroupLogSink(host.LogWriteWorker, store, host.Transport, host.ReadLimiter, timer, Publisher, host.Scheduler, Post)
         {
             TestHooks = _testHooks,
         };
@@ -62,17 +63,17 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _eraser = new(host, id, _logSink, store, _machineRunner, ownsHost);
         IStoreStateMachine? storeMachine = machine as IStoreStateMachine;
         storeMachine?.AttachLogEraser(_eraser);
-        _driverFactory = new DriverFactory(id, options, host, store, _machineRunner, _logSink, Publisher)
+        _driverFactory = new NodeDriverFactory(id, options, host, store, _machineRunner, _logSink, Publisher)
         {
             GetErasedThroughIndex = () => _eraser.ReleaseThroughIndex,
             CreateMemberRemovalCommand = storeMachine is null ? null : storeMachine.CreateMemberRemovalCommand,
         };
-        _runner = new GroupRunner(
+        _runner = new GroupDriverRunner(
             _driverFactory.CreateDriver, _machineRunner.BeginApply, Publisher, ProposalLimiter, lease, host.MemoryBudget.EntryLimiter,
             options.TestHooks);
         _runner.PublishStatus();
-        if (options.JoinThrough is not null && !_driverFactory.IsAdmitted)
-            _joinWorker = new JoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
+        if (options.JoinThrough is not null && !_driverFactory.WasMemberAtDriverCreation)
+            _joinWorker = new ClusterJoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
     }
 
     /// <summary>Whether, at opening, the group still had its initial members, and these were configured instead of discovered.</summary>
@@ -82,9 +83,9 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public HostRuntime Host => _host;
 
-    public StatusPublisher Publisher { get; }
+    public NodeStatusPublisher Publisher { get; }
 
-    /// <inheritdoc cref="GroupRunner.Driver"/>
+    /// <inheritdoc cref="GroupDriverRunner.Driver"/>
     public NodeDriver Driver => _runner.Driver;
 
     public RaftNodeStatus Status => Publisher.Status;
@@ -93,13 +94,13 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public int ApplyQueueLength => _machineRunner.ApplyQueueLength;
 
-    public bool IsErasing => _eraser.IsErasing;
+    public bool HasLogEntriesToErase => _eraser.HasLogEntriesToErase;
 
     /// <summary>
     /// Whether all of the group's log writes have finished. A group that stopped while the disk was full may still have votes and acknowledgements
     /// queued behind a write.
     /// </summary>
-    public bool AreWritesDone => _writesDoneTask is { IsCompleted: true };
+    public bool AreLogWritesDone => _writesDoneTask is { IsCompleted: true };
 
     /// <inheritdoc cref="RaftNode.Recovered"/>
     public Task WhenRecovered => _runner.WhenRecovered;
@@ -113,11 +114,11 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public AdaptiveRequestLimiter ReadLimiter { get; }
 
-    public bool IsShortOfSpace => _machineRunner.DiskSpaceGuard is { } diskSpace && (diskSpace.IsLowOnSpace || !_host.Log.HasRoom);
+    public bool IsLowOnDiskSpace => _machineRunner.DiskSpaceGuard is { } diskSpace && (diskSpace.IsLowOnSpace || !_host.Log.HasRoom);
 
     /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>.</exception>
-    public GroupRuntime RequireSupportedFormat() => _runner.StopReason is { Error: RaftKvError.FormatNotSpoken } refusal ? throw refusal : this;
+    public GroupRuntime RequireSupportedLogFormat() => _runner.StopReason is { Error: RaftKvError.FormatNotSpoken } refusal ? throw refusal : this;
 
     public void Start()
     {
@@ -129,8 +130,9 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _ = _host.WorkThreads.RunAsync(CloseWhenStoppedAsync);
         if (_joinWorker is not null)
             _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopCancellation.Token));
-        _host.Discovery?.Start(new DiscoveryContext(
-            this, (TcpTransport)_host.Transport, () => _driverFactory.Incarnation, () => _host.IdentityTracker.HasIdentity(Id), Post,
+        _host.Discovery?.Start(new DiscoveryDependencies(
+            this, (TcpTransport)_host.Transport, () => _driverFactory.LastDriverIncarnation, () => _host.IdentityTracker.HasCommittedIdentity(Id),
+            Post,
             _stopCancellation.Token));
 
         // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
@@ -141,21 +143,21 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public void Post(NodeInput input)
     {
-        _testHooks?.BeforePost(input);
+        _testHooks?.BeforeWorkerPostsInput(input);
         _host.Loop.Post(_runner, input);
     }
 
     public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_runner, request, isOnlyRequest);
 
     /// <summary>Whether to reject a command because it needs disk space and little is left.</summary>
-    public bool LacksSpaceFor(ReadOnlyMemory<byte> command) => IsShortOfSpace && !_machineRunner.DiskSpaceGuard!.FreesSpace(command);
+    public bool LacksDiskSpaceFor(ReadOnlyMemory<byte> command) => IsLowOnDiskSpace && !_machineRunner.DiskSpaceGuard!.FreesSpace(command);
 
     public void ReclaimDiskSpace() => _machineRunner.ReclaimDiskSpace();
 
     public bool TryRequestCheckpoint() => _machineRunner.TryRequestCheckpoint();
 
     public Task ChangeMembershipAsync(MembershipChange change) =>
-        MembershipTask.RunAsync(change, Status.Raft, request => Post(request, isOnlyRequest: true));
+        AwaitableMembershipChange.RunAsync(change, Status.Raft, request => Post(request, isOnlyRequest: true));
 
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition) => _machineRunner.OpenSnapshotAsync(minimumPosition);
 
@@ -163,19 +165,19 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     public Task DrainAsync(long graceTicks)
     {
         if (!_runner.WhenHandedOver.IsCompleted)
-            Post(new DrainStartedInput(graceTicks));
+            Post(new ApplicationDrainStartedInput(graceTicks));
         return _runner.WhenHandedOver;
     }
 
     /// <summary>Completes on a worker thread, because the continuation reads the store.</summary>
     public Task WaitUntilMayCloseAsync() => _runner.WhenStopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
     {
-        DrainCompletedInput drainCompleted = new();
+        ApplicationDrainedInput drainCompleted = new();
         Post(drainCompleted);
         await Task.WhenAny(drainCompleted.WhenSafeToClose, _runner.WhenStopped).ConfigureAwait(true);
     });
 
-    public void EndGracePeriod() => Post(new ShutdownTimeoutInput());
+    public void EndShutdownGracePeriod() => Post(new ShutdownTimeoutInput());
 
     public ValueTask DisposeAsync()
     {
@@ -187,7 +189,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     /// <summary>
     /// Closes the group and its state machine. The directory stays locked until the state machine is closed, unless the group had closed already.
     /// </summary>
-    public async Task CloseWithMachineAsync(Func<ValueTask> closeMachine)
+    public async Task CloseWithStateMachineAsync(Func<ValueTask> closeMachine)
     {
         bool isClosing;
         lock (_lock)
@@ -229,7 +231,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _host.RemoveGroup(this);
         _host.Peers.RemoveGroup(Id);
         _host.IdentityTracker.RemoveGroup(Id);
-        await _host.DiskWorker.DrainAsync(_logSink, out _writesDoneTask).ConfigureAwait(true);
+        await _host.LogWriteWorker.DrainAsync(_logSink, out _writesDoneTask).ConfigureAwait(true);
         try
         {
             await _machineRunner.StopAsync().ConfigureAwait(true);

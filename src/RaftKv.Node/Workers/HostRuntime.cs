@@ -20,7 +20,7 @@ namespace RaftKv.Node.Workers;
 /// <summary>The resources that all groups of a process share: the directory, the log, threads, the loop, connections and the clock.</summary>
 internal sealed class HostRuntime : IHostMetricsSource
 {
-    private static readonly TimeSpan SpaceCheckInterval = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan DiskSpaceCheckInterval = TimeSpan.FromSeconds(0.5);
 
     private readonly NodeId _self;
     private readonly DataDirectory _directory;
@@ -35,23 +35,23 @@ internal sealed class HostRuntime : IHostMetricsSource
     private ITimer? _tickTimer;
 
     // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
-    private readonly OptionalTimestamp _spaceCheckedAt = new();
+    private readonly OptionalTimestamp _diskSpaceCheckedAt = new();
     private bool _isLogLowOnSpace;
 
     /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
     public HostRuntime(
         RaftNodeOptions options, DataDirectory directory, long incarnation, WriteAheadLog log, Socket? listener, List<Socket> additionalListeners)
     {
-        (Options, Incarnation, Scheduler) = (options, incarnation, Scheduler.Of(options.TimeProvider));
+        (Options, Incarnation, Scheduler) = (options, incarnation, Scheduler.FromTimeProvider(options.TimeProvider));
         (_self, _directory) = (options.NodeId, directory);
-        _clock = new ExceptionCatchingTimeProvider(ThreadTimeProvider.ReplaceIfSystem(options.TimeProvider), Fail);
+        _clock = new ExceptionCatchingTimeProvider(TimerThreadTimeProvider.ReplaceIfSystem(options.TimeProvider), FaultAllGroups);
         _tickInterval = options.TickInterval;
-        ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance;
+        ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance;
         Log = log;
         MemoryBudget = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
-        Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", Fail);
+        Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", FaultAllGroups);
         _loopThread = CreateExecutor(ExecutorKind.Loop);
-        Loop = new NodeLoop(_loopThread, Scheduler, MemoryBudget.ReceivedMessageQuota, MemoryBudget.EntryLimiter);
+        Loop = new NodeEventLoop(_loopThread, Scheduler, MemoryBudget.ReceivedMessageQuota, MemoryBudget.EntryLimiter);
         Services = new HostServices(
             options.NodeId,
             CreateExecutor(ExecutorKind.Apply),
@@ -64,17 +64,17 @@ internal sealed class HostRuntime : IHostMetricsSource
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
-        _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => SummarizeLocalData(createdAt));
+        _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => GetDataAgeAndRevision(createdAt));
         IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter);
         Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
         Transport = OpenTransport(options, listener, additionalListeners);
-        ReadThreads = CreateExecutor(ExecutorKind.Read);
+        StateMachineReadThreads = CreateExecutor(ExecutorKind.Read);
         _diskThread = CreateExecutor(ExecutorKind.Log);
         CatchUpThrottle throttle = new(options.CatchUpBytesPerSecond, _clock);
         SlowFlushLogger slowFlushLogger = new(Logger, options.NodeId, _clock);
-        DiskWorker = new DiskWorker(
+        LogWriteWorker = new LogWriteWorker(
             _diskThread, log, Transport, Metrics, slowFlushLogger, throttle, _clock, fullReason => ReportDiskSpaceChange(options.NodeId, fullReason),
-            Fail);
+            FaultAllGroups);
         Metrics.RegisterGauges(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(
             endPoint => PeerListenSocketFactory.AllowsUnauthenticated(endPoint, options)) is { } unauthenticatedEndPoint)
@@ -118,18 +118,18 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     public MemoryBudget MemoryBudget { get; }
 
-    public NodeLoop Loop { get; }
+    public NodeEventLoop Loop { get; }
 
-    public DiskWorker DiskWorker { get; }
+    public LogWriteWorker LogWriteWorker { get; }
 
     /// <summary>Null unless several groups share the log.</summary>
-    public LogCompactor? Compactor { get; private set; }
+    public SharedLogCompactor? Compactor { get; private set; }
 
     /// <inheritdoc cref="HostServices.WorkThreads"/>
     public Executor WorkThreads => Services.WorkThreads;
 
     /// <summary>Runs reads of a state machine that follow a read barrier.</summary>
-    public Executor ReadThreads { get; }
+    public Executor StateMachineReadThreads { get; }
 
     public EnvelopePool EnvelopePool { get; init; } = new();
 
@@ -159,9 +159,9 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     int IHostMetricsSource.InputQueueLength => Loop.QueueLength;
 
-    int IHostMetricsSource.WriteQueueLength => DiskWorker.QueueLength;
+    int IHostMetricsSource.LogWriteQueueLength => LogWriteWorker.QueueLength;
 
-    bool IHostMetricsSource.IsLogFull => DiskWorker.IsDiskFull;
+    bool IHostMetricsSource.IsLogDiskFull => LogWriteWorker.IsDiskFull;
 
     /// <summary>Completes when the log can no longer be written.</summary>
     public Task<RaftKvException> WhenFaulted => _faultCompletion.Task;
@@ -183,7 +183,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             Socket? listener = PeerListenSocketFactory.Open(options);
             if (listener is not null)
                 openedResources.Push(listener);
-            List<Socket> additionalListeners = AdditionalListenSockets.Open(listener, options);
+            List<Socket> additionalListeners = AdditionalListenSocketFactory.Open(listener, options);
             additionalListeners.ForEach(openedResources.Push);
             NodeIdentity identity = directory.GetOrCreateIdentity(options);
             options = options.WithNodeId(identity.NodeId);
@@ -192,10 +192,10 @@ internal sealed class HostRuntime : IHostMetricsSource
             // keeps ID 1, and may have the only copy of the log.
             bool hasJoined = options.UsesDiscovery ? identity.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
             directory.RelocateLog(identity, logOptions);
-            long openId = Scheduler.Of(options.TimeProvider).NextRandom();
+            long openId = Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
             OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, openId);
             openedResources.Push(log.Log);
-            HostRuntime runtime = new(options, directory, identity.IncarnationWithLog(log.Log.Identity), log.Log, listener, additionalListeners);
+            HostRuntime runtime = new(options, directory, identity.DeriveRaftIncarnation(log.Log.Identity), log.Log, listener, additionalListeners);
             if (log.Unreadable is { } corruptionError)
                 NodeLog.LogSetAside(runtime.Logger, options.NodeId, corruptionError.Message);
             return runtime;
@@ -209,8 +209,8 @@ internal sealed class HostRuntime : IHostMetricsSource
     }
 
     /// <summary>Returns a function that opens a group's state machine in the group's directory.</summary>
-    public Func<EntryStore, IStateMachine> MachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> openMachine) => store =>
-        MachineFiles.Open(store, _self, () => _directory.OpenStore(group), openMachine,
+    public Func<EntryStore, IStateMachine> CreateStateMachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> openMachine) => store =>
+        MachineFiles.Open(store, _self, () => _directory.OpenStateMachineDirectory(group), openMachine,
             damage => NodeLog.StateSetAside(Logger, _self, group, damage.Message));
 
     /// <summary>
@@ -220,18 +220,18 @@ internal sealed class HostRuntime : IHostMetricsSource
     public void DeleteGroup(GroupId group)
     {
         WalGroupIdMapper.Forget(Log, group, Scheduler.NextRandom() | 1);
-        _directory.DeleteStore(group);
+        _directory.DeleteStateMachineFiles(group);
     }
 
     /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>
-    public void EnableSharedLogCompaction() => Compactor = new LogCompactor(Log, DiskWorker, Options.LogSegmentBytes, Services, FindGroup);
+    public void EnableSharedLogCompaction() => Compactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
 
     public void Start()
     {
         (Transport as TcpTransport)?.Start();
         if (Discovery is null)
             Peers.Attach(Transport);
-        Loop.Start(Transport, DiskWorker);
+        Loop.Start(Transport, LogWriteWorker);
         _tickTimer = _clock.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
     }
 
@@ -255,7 +255,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         // Voters stay connected to each other, so that an election can start at once. A learner connects only to the leader, so its thread count does
         // not grow with the cluster.
         if (Discovery is not null)
-            (Transport as TcpTransport)?.SetPermanentPeers(members.IsVoter(_self) ? [.. members.Members().Where(members.IsVoter)] : []);
+            (Transport as TcpTransport)?.SetAlwaysConnectedPeers(members.IsVoter(_self) ? [.. members.Members().Where(members.IsVoter)] : []);
     }
 
     public void AddGroup(IHostedGroup group)
@@ -275,7 +275,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         if (_tickTimer is not null)
             await _tickTimer.DisposeAsync().ConfigureAwait(true);
-        await DiskWorker.StopAsync().ConfigureAwait(true);
+        await LogWriteWorker.StopAsync().ConfigureAwait(true);
         await _diskThread.StopAsync().ConfigureAwait(true);
         await Services.ApplyThreads.StopAsync().ConfigureAwait(true);
         await Services.CheckpointThreads.StopAsync().ConfigureAwait(true);
@@ -287,7 +287,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         Log.Dispose();
         Metrics.Dispose();
         // Not awaited: closing a state machine waits for its readers.
-        _ = ReadThreads.StopAsync();
+        _ = StateMachineReadThreads.StopAsync();
         // Not awaited, because this code runs on one of those threads. They exit when no work is left.
         _ = WorkThreads.StopAsync();
     }
@@ -296,9 +296,9 @@ internal sealed class HostRuntime : IHostMetricsSource
     public void UnlockDirectory() => _directory.Dispose();
 
     // Describes the first group, which is usually the only one.
-    private MemberDataSummary? SummarizeLocalData(long createdAtUnixSeconds) =>
+    private MemberDataAgeAndRevision? GetDataAgeAndRevision(long createdAtUnixSeconds) =>
         (FindGroup(default) ?? Groups.MinBy(group => group.Id)) is { WhenRecovered.IsCompleted: true } firstGroup
-        ? new MemberDataSummary(
+        ? new MemberDataAgeAndRevision(
             createdAtUnixSeconds, firstGroup.Revision ?? firstGroup.Status.Applied.Value, IsRevision: firstGroup.Revision is not null)
         : null;
 
@@ -306,8 +306,8 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         Loop.PostTick();
         Discovery?.Tick();
-        Compactor?.Tick();
-        ReadThreads.AddThreadIfBlocked();
+        Compactor?.QueueCompactionIfLogChanged();
+        StateMachineReadThreads.AddThreadIfBlocked();
         if (_isLogLowOnSpace || !Log.HasRoom)
             FreeLogSpace();
     }
@@ -318,15 +318,15 @@ internal sealed class HostRuntime : IHostMetricsSource
         if (_isLogLowOnSpace == Log.HasRoom)
         {
             _isLogLowOnSpace = !Log.HasRoom;
-            Services.ReportSpaceShortage(_isLogLowOnSpace ? "the log has no space for its next segment" : null);
+            Services.LogDiskSpaceChange(_isLogLowOnSpace ? "the log has no space for its next segment" : null);
         }
-        if (!_isLogLowOnSpace || _spaceCheckedAt.Elapsed(_clock) < SpaceCheckInterval)
+        if (!_isLogLowOnSpace || _diskSpaceCheckedAt.Elapsed(_clock) < DiskSpaceCheckInterval)
             return;
-        _spaceCheckedAt.Set(_clock);
+        _diskSpaceCheckedAt.SetToNow(_clock);
         foreach (IHostedGroup group in Groups)
             group.ReclaimDiskSpace();
-        if (!DiskWorker.IsDiskFull)
-            DiskWorker.ReserveSpace();
+        if (!LogWriteWorker.IsDiskFull)
+            LogWriteWorker.ReserveSegmentSpace();
     }
 
     private void ReportDiskSpaceChange(NodeId node, string? fullReason)
@@ -338,9 +338,9 @@ internal sealed class HostRuntime : IHostMetricsSource
     }
 
     // Faults every group. Without the log no group can acknowledge anything, and after a thread or timer fails, it is unknown what was left undone.
-    private void Fail(Exception error)
+    private void FaultAllGroups(Exception error)
     {
-        RaftKvException reason = _fault = StopReasons.From(error);
+        RaftKvException reason = _fault = NodeErrorFactory.FromWorkerException(error);
         // Notify the groups first. Otherwise a caller that reacts by closing the host could stop them before they learn the reason.
         Loop.PostToAll(new FaultInput(reason));
         _faultCompletion.TrySetResult(reason);
@@ -349,14 +349,14 @@ internal sealed class HostRuntime : IHostMetricsSource
     private ITransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
     {
         Action<NodeId, EndPoint> onNonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
-        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup) { Formats = options.Formats };
+        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup) { Formats = options.SupportedLogFormats };
         if (options.OpenTransport is { } openTransport)
         {
             return openTransport(new TransportSetup
             {
                 NodeId = options.NodeId,
                 ClusterId = options.ClusterId,
-                Formats = options.Formats,
+                Formats = options.SupportedLogFormats,
                 Members = options.Members,
                 Receiver = receiver,
                 Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
@@ -374,7 +374,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             Self = options.NodeId,
             ClusterId = options.ClusterId,
             Peers = options.Members,
-            Formats = options.Formats,
+            Formats = options.SupportedLogFormats,
             UsesLeaseReads = options.LeaseReads,
             Listener = listener!,
             ConnectionProvider = options.Connections,
@@ -389,12 +389,12 @@ internal sealed class HostRuntime : IHostMetricsSource
             GetOperatorHandler = () => OperatorRequestHandler,
             IdentityTracker = IdentityTracker,
             DiscoveryHandler = Discovery,
-            Address = Discovery?.Address ?? "",
+            AdvertisedAddress = Discovery?.AdvertisedAddress ?? "",
             QueueBytesMax = MemoryBudget.SendQueuesBytesMax,
-            SilenceTimeout = options.IdleTimeout,
+            SilenceTimeout = options.ConnectionIdleTimeout,
             Time = _clock,
             Logger = Logger,
-            OnUnhandledError = Fail,
+            OnUnhandledError = FaultAllGroups,
             Seed = (ulong)Scheduler.NextRandom(),
         },
         receiver);

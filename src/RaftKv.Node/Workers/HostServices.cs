@@ -22,10 +22,10 @@ internal sealed record HostServices(
     NodeMetrics Metrics,
     ILogger Logger)
 {
-    public Scheduler Scheduler { get; } = Scheduler.Of(Clock);
+    public Scheduler Scheduler { get; } = Scheduler.FromTimeProvider(Clock);
 
     /// <summary>Logs a shortage of disk space with its reason, or the end of the shortage if the reason is null.</summary>
-    public void ReportSpaceShortage(string? reason)
+    public void LogDiskSpaceChange(string? reason)
     {
         if (reason is not null)
             NodeLog.RoomShort(Logger, Self, reason);

@@ -14,13 +14,13 @@ internal interface IHostedGroup : IGroupMetricsSource
     Task WhenRecovered { get; }
 
     /// <summary>Publishes the group's status.</summary>
-    StatusPublisher Publisher { get; }
+    NodeStatusPublisher Publisher { get; }
 
     /// <summary>Receives datagrams from the layer above the node on other members. Null if there is no handler.</summary>
     Action<NodeId, ReadOnlyMemory<byte>>? DatagramReceived { get; }
 
     /// <summary>Whether the group's log still has entries that an erasure must remove.</summary>
-    bool IsErasing { get; }
+    bool HasLogEntriesToErase { get; }
 
     /// <summary>Requests a checkpoint that is not due. Returns false if the state machine is not known to write any.</summary>
     bool TryRequestCheckpoint();

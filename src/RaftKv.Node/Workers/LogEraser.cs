@@ -19,21 +19,21 @@ internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink si
     /// <summary>The entry up to which the log is released, even if other members still need it.</summary>
     public LogIndex ReleaseThroughIndex => new(Volatile.Read(ref _releaseThroughIndex));
 
-    /// <inheritdoc cref="IHostedGroup.IsErasing"/>
+    /// <inheritdoc cref="IHostedGroup.HasLogEntriesToErase"/>
     /// <remarks>Read on the log's thread.</remarks>
-    public bool IsErasing => store.Base.Index < _lastIndexToErase;
+    public bool HasLogEntriesToErase => store.Base.Index < _lastIndexToErase;
 
     public string? UnerasableDataDescription => !host.Log.CanErase
         ? "the custom log store, which does not implement IErasableLogStore"
         : KeepsDamagedLog ? "the log files that end with .damaged; delete them when all groups of the host have been readmitted" : null;
 
     // A group that has not run since the log was set aside learns from those files that it may have lost its votes.
-    private bool KeepsDamagedLog => !ownsHost && LogDamageRecorder.WasPreviousLogLost(host.Log);
+    private bool KeepsDamagedLog => !ownsHost && LogDamageRecorder.WasPreviousLogQuarantined(host.Log);
 
-    public Task<bool> HasErasedAsync(long erasureId) => RunAsync(() => host.RootDirectory.Exists(MarkerFileName(erasureId)));
+    public Task<bool> HasErasedAsync(long erasureId) => RunOnLogThreadAsync(() => host.RootDirectory.Exists(MarkerFileName(erasureId)));
 
     // Begins only once, because each attempt would add a segment that is not released until the erasure succeeds.
-    public Task BeginAsync(long erasureId) => RunAsync(() =>
+    public Task BeginAsync(long erasureId) => RunOnLogThreadAsync(() =>
     {
         if (_currentErasureId != erasureId)
             host.Log.BeginErasure();
@@ -47,24 +47,24 @@ internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink si
         return machine.CheckpointAsync();
     }
 
-    public Task<IReadOnlyList<string>?> TryFinishAsync(long erasureId) => RunAsync(() =>
+    public Task<IReadOnlyList<string>?> TryFinishAsync(long erasureId) => RunOnLogThreadAsync(() =>
     {
         if (store.Base.Index < ReleaseThroughIndex || !host.Log.TryFinishErasure())
             return null;
         IReadOnlyList<string>? deletedDamagedFiles = KeepsDamagedLog ? [] : host.Log.DeleteDamagedSegments();
         string markerFile = MarkerFileName(erasureId);
-        TemporaryFile.Create(host.RootDirectory, markerFile).Dispose();
-        host.RootDirectory.DeleteAll(name => name != markerFile && name.StartsWith(_markerFilePrefix, StringComparison.Ordinal));
+        AtomicFileWriter.CreateTemporary(host.RootDirectory, markerFile).Dispose();
+        host.RootDirectory.DeleteMatchingDurably(name => name != markerFile && name.StartsWith(_markerFilePrefix, StringComparison.Ordinal));
         return deletedDamagedFiles;
     });
 
     private string MarkerFileName(long erasureId) => _markerFilePrefix + erasureId.ToString(CultureInfo.InvariantCulture);
 
     // A full disk or a busy file leaves the log intact, and fails only the erasure. Any other exception stops the member.
-    private Task<T> RunAsync<T>(Func<T> work)
+    private Task<T> RunOnLogThreadAsync<T>(Func<T> work)
     {
         TaskCompletionSource<T> completion = new();
-        host.DiskWorker.Enqueue(sink, () =>
+        host.LogWriteWorker.Enqueue(sink, () =>
         {
             try
             {

@@ -20,7 +20,7 @@ internal static class PeerListenSocketFactory
             return null;
         if (options.ListenSocket is not null || options.Listen is not null)
             return Open(options.ListenSocket, options.Listen, options.UsesDiscovery);
-        IPEndPoint[] endPoints = [.. options.PeerList?.ListenCandidates(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any) ?? []];
+        IPEndPoint[] endPoints = [.. options.ParsedPeers?.ListenCandidates(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any) ?? []];
         for (int i = 0; i < endPoints.Length; i++)
         {
             try
@@ -47,7 +47,7 @@ internal static class PeerListenSocketFactory
                     socket.DualMode = true;
                 socket.Bind(endPoint);
             }
-            socket.Listen(ConnectionAcceptor.Backlog);
+            socket.Listen(ConnectionAcceptor.ListenBacklog);
             return socket;
         }
         catch (SocketException e)

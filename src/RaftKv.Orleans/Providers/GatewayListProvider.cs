@@ -9,10 +9,10 @@ namespace RaftKv.Orleans.Providers;
 /// </summary>
 internal sealed class GatewayListProvider(OrleansStoreAdapter store, GatewayOptions options) : IGatewayListProvider
 {
-    private readonly MembershipKeys _keys = new(store, store.ClusterId);
+    private readonly MembershipTableSchema _keys = new(store, store.ClusterId);
 
     // The revision of the roll call. It is reset to 0 once a silo has responded, because the store may later restart at a lower revision.
-    private long _rollCallRevision;
+    private long _heartbeatRequestRevision;
 
     public TimeSpan MaxStaleness => options.GatewayListRefreshPeriod;
 
@@ -20,19 +20,19 @@ internal sealed class GatewayListProvider(OrleansStoreAdapter store, GatewayOpti
 
     public Task InitializeGatewayListProvider() => InitializeGatewayListProviderAsync();
 
-    public Task InitializeGatewayListProviderAsync(CancellationToken cancellationToken = default) => store.RetryAsync(
+    public Task InitializeGatewayListProviderAsync(CancellationToken cancellationToken = default) => store.RetryWhileUnavailableAsync(
         async () =>
-            _rollCallRevision = await new SiloPresenceVerifier(store, _keys, store.MembershipOptions).VerifyAsClientAsync(cancellationToken)
+            _heartbeatRequestRevision = await new SiloPresenceVerifier(store, _keys, store.MembershipOptions).VerifyAsClientAsync(cancellationToken)
                 .ConfigureAwait(false),
         cancellationToken);
 
     public async Task<IList<Uri>> GetGateways()
     {
-        long revision = await store.GetRevisionAsync(_keys.VersionKey).ConfigureAwait(false);
+        long revision = await store.GetStoreRevisionAsync(_keys.VersionKey).ConfigureAwait(false);
         StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.AllKeys).ConfigureAwait(false));
-        if (!table.HasSiloWrittenAfter(_rollCallRevision))
+        if (!table.HasSiloWrittenAfter(_heartbeatRequestRevision))
             return [];
-        _rollCallRevision = 0;
+        _heartbeatRequestRevision = 0;
         return
         [
             .. table.Rows.Where(row => !row.PredatesRestore(revision)).Select(static row => row.Entry)

@@ -14,9 +14,9 @@ internal static class KeyPartEncoder
 
     public static string Escape(GrainId grainId) => $"{Escape(grainId.Type.AsSpan().ToArray())}/{Escape(grainId.Key.AsSpan().ToArray())}";
 
-    public static string ToText(string part) => WebUtility.UrlDecode(part);
+    public static string UnescapeToString(string part) => WebUtility.UrlDecode(part);
 
-    public static GrainId ToGrainId(string type, string key) => new(new GrainType(Unescape(type)), new IdSpan(Unescape(key)));
+    public static GrainId UnescapeToGrainId(string type, string key) => new(new GrainType(Unescape(type)), new IdSpan(Unescape(key)));
 
     private static string Escape(byte[] bytes) => Encoding.ASCII.GetString(WebUtility.UrlEncodeToBytes(bytes, 0, bytes.Length));
 

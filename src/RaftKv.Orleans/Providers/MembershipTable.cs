@@ -12,7 +12,7 @@ namespace RaftKv.Orleans.Providers;
 /// <param name="localSilo">The local silo. Null if the table is used without a silo, such as by a tool.</param>
 internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? localSilo) : IMembershipTable, IDisposable
 {
-    private readonly MembershipKeys _keys = new(store, store.ClusterId);
+    private readonly MembershipTableSchema _keys = new(store, store.ClusterId);
 
     [SuppressMessage("Usage", "CA2213", Justification = "A token source without a timer holds nothing.")]
     private readonly CancellationTokenSource _stopSource = new();
@@ -23,11 +23,12 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? lo
     // There is nothing to create: a missing version key is version 0.
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
-        await store.WaitForClusterAsync(cancellationToken).ConfigureAwait(false);
+        await store.WaitForQuorumAsync(cancellationToken).ConfigureAwait(false);
         if (localSilo is null || _rollCallResponderTask is not null)
             return;
         SiloPresenceVerifier verifier = new(store, _keys, store.MembershipOptions);
-        await store.RetryAsync(() => verifier.EvictAbsentSilosAsync(localSilo, cancellationToken), cancellationToken).ConfigureAwait(false);
+        await store.RetryWhileUnavailableAsync(
+            () => verifier.EvictAbsentSilosAsync(localSilo, cancellationToken), cancellationToken).ConfigureAwait(false);
         _rollCallResponderTask = Task.Run(() => verifier.RespondToRollCallsAsync(localSilo, _stopSource.Token), CancellationToken.None);
     }
 
@@ -43,13 +44,14 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? lo
         return table.TryGet(key) is { } row ? new MembershipTableData(row, table.Version) : new MembershipTableData(table.Version);
     }
 
-    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) => WriteRowAsync(entry, _keys.InsertRow(entry, tableVersion));
+    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) =>
+        WriteRowAsync(entry, _keys.CreateInsertRowTransaction(entry, tableVersion));
 
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
-        WriteRowAsync(entry, _keys.UpdateRow(entry, etag, tableVersion));
+        WriteRowAsync(entry, _keys.CreateUpdateRowTransaction(entry, etag, tableVersion));
 
     public Task UpdateIAmAlive(MembershipEntry entry) =>
-        store.WriteAsync(_keys.WriteHeartbeat(entry.SiloAddress, entry.IAmAliveTime), _keys.HeartbeatKey(entry.SiloAddress));
+        store.WriteAsync(_keys.CreateHeartbeatTransaction(entry.SiloAddress, entry.IAmAliveTime), _keys.HeartbeatKey(entry.SiloAddress));
 
     public async Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate)
     {
@@ -60,13 +62,15 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? lo
                 continue;
             SiloAddress silo = entry.SiloAddress;
             Transaction removal = Transaction.When(OrleansStoreAdapter.ETagMatches(_keys.RowKey(silo), etag))
-                .Then(Operation.Delete(_keys.RowKey(silo)), Operation.Delete(_keys.HeartbeatKey(silo)), Operation.Delete(_keys.ShutdownKey(silo)));
+                .Then(Operation.Delete(_keys.RowKey(silo)), Operation.Delete(_keys.HeartbeatKey(silo)),
+                    Operation.Delete(_keys.LegacyShutdownKey(silo)));
             await WriteRowAsync(entry, removal).ConfigureAwait(false);
         }
     }
 
     public Task DeleteMembershipTableEntries(string clusterId) =>
-        store.WriteAsync(Transaction.Always(Operation.Delete(new MembershipKeys(store, clusterId).AllKeys)), $"the membership table of {clusterId}");
+        store.WriteAsync(
+            Transaction.Always(Operation.Delete(new MembershipTableSchema(store, clusterId).AllKeys)), $"the membership table of {clusterId}");
 
     public void Dispose() => _stopSource.Cancel();
 

@@ -20,7 +20,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The store itself, for the steps of <see cref="RetryAsync"/>.</summary>
+    /// <summary>The store itself, for the steps of <see cref="RetryWhileUnavailableAsync"/>.</summary>
     public IKeyValueStore Store { get; } = services.GetRequiredKeyedService<IKeyValueStore>(options.StoreKey);
 
     public string ClusterId => services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId;
@@ -42,13 +42,13 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : -1);
 
     /// <summary>Waits for a quorum, which can take much longer than one request when all silos start together.</summary>
-    public Task WaitForClusterAsync(CancellationToken cancellationToken) =>
-        RetryAsync(() => Store.GetAsync(RootPrefix, cancellationToken: cancellationToken).AsTask(), cancellationToken);
+    public Task WaitForQuorumAsync(CancellationToken cancellationToken) =>
+        RetryWhileUnavailableAsync(() => Store.GetAsync(RootPrefix, cancellationToken: cancellationToken).AsTask(), cancellationToken);
 
     /// <summary>Runs a step of the startup, and repeats it while the cluster is unavailable.</summary>
-    public async Task RetryAsync(Func<Task> step, CancellationToken cancellationToken)
+    public async Task RetryWhileUnavailableAsync(Func<Task> step, CancellationToken cancellationToken)
     {
-        RequireOwnPort();
+        ThrowIfHttpPortIsShared();
         TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
         long startTimestamp = TimeProvider.System.GetTimestamp();
         for (string? loggedReason = null; ;)
@@ -58,9 +58,9 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
                 await step().ConfigureAwait(false);
                 return;
             }
-            catch (Exception failure) when (FailureClassifier.IsTransient(Store, failure))
+            catch (Exception failure) when (TransientFailureClassifier.IsTransient(Store, failure))
             {
-                string reason = StoreEnvironment.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
+                string reason = UnderlyingStoreAccessor.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(startTimestamp) >= timeout)
                 {
                     throw new OrleansException(
@@ -74,22 +74,23 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         }
     }
 
-    public Task<KeyValue?> GetAsync(string key) => CallAsync(() => Store.GetAsync(key), $"read {key}");
+    public Task<KeyValue?> GetAsync(string key) => CallAndTranslateErrorsAsync(() => Store.GetAsync(key), $"read {key}");
 
     /// <summary>Gets the store's current revision by reading a key for which the caller has permission.</summary>
-    public async Task<long> GetRevisionAsync(string key) =>
-        (await CallAsync(() => Store.RangeAsync(KeyRange.Single(key)), $"read {key}").ConfigureAwait(false)).Revision;
+    public async Task<long> GetStoreRevisionAsync(string key) =>
+        (await CallAndTranslateErrorsAsync(() => Store.RangeAsync(KeyRange.Single(key)), $"read {key}").ConfigureAwait(false)).Revision;
 
     /// <summary>Reads a range at one revision, page by page.</summary>
-    public Task<List<KeyValue>> ListAsync(KeyRange range) => CallAsync(() => Store.EnumerateAsync(range).ToListAsync(), $"read {range}");
+    public Task<List<KeyValue>> ListAsync(KeyRange range) =>
+        CallAndTranslateErrorsAsync(() => Store.EnumerateAsync(range).ToListAsync(), $"read {range}");
 
     /// <param name="transaction">The write.</param>
     /// <param name="subject">What is written, for the error message.</param>
     public Task<TransactionResult> WriteAsync(Transaction transaction, string subject) =>
-        CallAsync(() => Store.TransactAsync(transaction), $"write {subject}", isWrite: true);
+        CallAndTranslateErrorsAsync(() => Store.TransactAsync(transaction), $"write {subject}", isWrite: true);
 
     // Orleans sends exceptions to callers on other silos and to clients, which may not know RaftKv's types. So there is no inner exception.
-    private static async Task<T> CallAsync<T>(Func<ValueTask<T>> call, string action, bool isWrite = false)
+    private static async Task<T> CallAndTranslateErrorsAsync<T>(Func<ValueTask<T>> call, string action, bool isWrite = false)
     {
         try
         {
@@ -108,7 +109,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
     [LoggerMessage(300, LogLevel.Warning, "Orleans is waiting for the RaftKv cluster: {Reason}")]
     private static partial void LogWaiting(ILogger logger, string reason);
 
-    private void RequireOwnPort()
+    private void ThrowIfHttpPortIsShared()
     {
         if (services.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(options.StoreKey ?? Options.DefaultName)
             .Connections is HttpConnectionProvider)

@@ -9,7 +9,7 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
 {
     private readonly string _rootPrefix = $"{store.RootPrefix}reminders/";
 
-    public Task StartAsync(CancellationToken cancellationToken = default) => store.WaitForClusterAsync(cancellationToken);
+    public Task StartAsync(CancellationToken cancellationToken = default) => store.WaitForQuorumAsync(cancellationToken);
 
     public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) =>
         await store.GetAsync(KeyOf(grainId, reminderName)).ConfigureAwait(false) is { } pair ? ToEntry(pair) : null;
@@ -60,8 +60,8 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
         ReminderRow row = RowJsonContext.Read(pair, RowJsonContext.Default.ReminderRow);
         return new ReminderEntry
         {
-            GrainId = KeyPartEncoder.ToGrainId(type, key),
-            ReminderName = KeyPartEncoder.ToText(name),
+            GrainId = KeyPartEncoder.UnescapeToGrainId(type, key),
+            ReminderName = KeyPartEncoder.UnescapeToString(name),
             StartAt = row.StartAt,
             Period = row.Period,
             ETag = OrleansStoreAdapter.ETagOf(pair.ModRevision),

@@ -16,7 +16,7 @@ namespace RaftKv.Orleans.Providers;
 /// The caller writes the roll-call key, and each silo answers with a heartbeat. One answer proves the whole table, because the answering silo
 /// verified the table when it joined. Silos of release dc9170f0 answer only with their periodic heartbeat, so the wait covers that period.
 /// </remarks>
-internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdapter, MembershipKeys keys, ClusterMembershipOptions options)
+internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdapter, MembershipTableSchema keys, ClusterMembershipOptions options)
 {
     private const int PollsBeforeWarning = 6;
 
@@ -25,7 +25,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
 
     private readonly IKeyValueStore _store = storeAdapter.Store;
     private readonly TimeProvider _timeProvider = TimeProvider.System;
-    private readonly TimeSpan _timeout = options.IAmAliveTablePublishTimeout + options.ProbeTimeout;
+    private readonly TimeSpan _heartbeatWaitTimeout = options.IAmAliveTablePublishTimeout + options.ProbeTimeout;
 
     /// <summary>Prepares the table for a joining silo: declares the other silos dead, unless they use this store.</summary>
     public async Task EvictAbsentSilosAsync(SiloAddress self, CancellationToken cancellationToken)
@@ -38,7 +38,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
         long rollCallRevision = await RequestHeartbeatAsync(revision, cancellationToken).ConfigureAwait(false);
         await EvictAsync(
             self, table => table.HasSiloWrittenAfter(rollCallRevision) ? null : table.LiveRows.FirstOrDefault(),
-            $"no silo has written to this store for {_timeout}", cancellationToken).ConfigureAwait(false);
+            $"no silo has written to this store for {_heartbeatWaitTimeout}", cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Asks the silos, on behalf of an Orleans client, to show that they use this store.</summary>
@@ -68,7 +68,8 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
             {
                 // The first heartbeat answers any call that was made while the watch was down.
                 WatchOptions watchOptions = new() { FromRevision = await WriteHeartbeatAsync().ConfigureAwait(false) + 1 };
-                await foreach (WatchBatch batch in _store.WatchAsync(KeyRange.Single(keys.RollCallKey), watchOptions, stopping).ConfigureAwait(false))
+                await foreach (WatchBatch batch in _store.WatchAsync(
+                    KeyRange.Single(keys.HeartbeatRequestKey), watchOptions, stopping).ConfigureAwait(false))
                 {
                     if (batch.Events.Count > 0)
                         await WriteHeartbeatAsync().ConfigureAwait(false);
@@ -77,14 +78,15 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
             catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
             {
                 // Do not log the failure. Orleans' periodic heartbeat gets the same error and logs it.
-                if (!FailureClassifier.IsTransient(_store, failure))
+                if (!TransientFailureClassifier.IsTransient(_store, failure))
                     return;
             }
             await Task.Delay(PollDelayMax, _timeProvider, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         async Task<long> WriteHeartbeatAsync() =>
-            (await _store.TransactAsync(keys.WriteHeartbeat(self, _timeProvider.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false)).Revision;
+            (await _store.TransactAsync(keys.CreateHeartbeatTransaction(self, _timeProvider.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false))
+                .Revision;
     }
 
     [LoggerMessage(305, LogLevel.Warning, "Orleans is waiting up to {Timeout} for a heartbeat from one of the silos in the membership table")]
@@ -98,18 +100,20 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
     {
         if (!HasLiveSilo(await ReadTableAsync(cancellationToken).ConfigureAwait(false)))
             return revision;
-        long rollCallRevision = (await _store.PutAsync(keys.RollCallKey, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        long rollCallRevision = (await _store.PutAsync(keys.HeartbeatRequestKey, "", cancellationToken: cancellationToken).ConfigureAwait(false))
+            .Revision;
         long startTimestamp = _timeProvider.GetTimestamp();
-        for (int pollCount = 1; _timeProvider.GetElapsedTime(startTimestamp) < _timeout; pollCount++)
+        for (int pollCount = 1; _timeProvider.GetElapsedTime(startTimestamp) < _heartbeatWaitTimeout; pollCount++)
         {
-            await Task.Delay(Backoff.Delay(PollDelayMin, PollDelayMax, pollCount), _timeProvider, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(
+                Backoff.DelayAfterFailures(PollDelayMin, PollDelayMax, pollCount), _timeProvider, cancellationToken).ConfigureAwait(false);
             StoredMembershipTable table = await ReadTableAsync(cancellationToken).ConfigureAwait(false);
             if (table.HasSiloWrittenAfter(rollCallRevision))
                 return 0;
             if (!HasLiveSilo(table))
                 break;
             if (pollCount == PollsBeforeWarning)
-                LogWaiting(storeAdapter.Logger, _timeout);
+                LogWaiting(storeAdapter.Logger, _heartbeatWaitTimeout);
         }
         return rollCallRevision;
 
@@ -118,13 +122,15 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
 
     // Reads the table again after each write, because other silos may be joining too.
     private async Task EvictAsync(
-        SiloAddress self, Func<StoredMembershipTable, StoredMembershipTable.Row?> selectRow, string reason, CancellationToken cancellationToken)
+        SiloAddress self, Func<StoredMembershipTable, StoredMembershipTable.VersionedMembershipRow?> selectRow, string reason,
+        CancellationToken cancellationToken)
     {
         while (await ReadTableAsync(cancellationToken).ConfigureAwait(false) is var table && selectRow(table) is var (entry, etag, _))
         {
             entry.Status = SiloStatus.Dead;
             entry.AddSuspector(self, _timeProvider.GetUtcNow().UtcDateTime);
-            if ((await _store.TransactAsync(keys.UpdateRow(entry, etag, table.Version.Next()), cancellationToken).ConfigureAwait(false)).Succeeded)
+            if ((await _store.TransactAsync(keys.CreateUpdateRowTransaction(entry, etag, table.Version.Next()), cancellationToken)
+                .ConfigureAwait(false)).Succeeded)
                 LogEvicted(storeAdapter.Logger, entry.SiloAddress, reason);
         }
     }

@@ -6,7 +6,7 @@ namespace RaftKv.Orleans.Providers;
 /// <summary>The membership table as it was read from the store.</summary>
 internal sealed class StoredMembershipTable
 {
-    public StoredMembershipTable(MembershipKeys keys, IEnumerable<KeyValue> pairs)
+    public StoredMembershipTable(MembershipTableSchema keys, IEnumerable<KeyValue> pairs)
     {
         Dictionary<string, KeyValue> pairsByKey = pairs.ToDictionary(static pair => pair.KeyText);
         Rows = [.. pairsByKey.Values.Where(pair => pair.KeyText.StartsWith(keys.RowPrefix, StringComparison.Ordinal)).Select(ReadRow)];
@@ -14,31 +14,32 @@ internal sealed class StoredMembershipTable
         int versionNumber = version is null ? 0 : RowJsonContext.Read(version, RowJsonContext.Default.Int32);
         Version = new TableVersion(versionNumber, OrleansStoreAdapter.ETagOf(version?.ModRevision ?? 0));
 
-        Row ReadRow(KeyValue pair)
+        VersionedMembershipRow ReadRow(KeyValue pair)
         {
             MembershipEntry entry = RowJsonContext.Read(pair, RowJsonContext.Default.SiloRow).ToEntry();
             KeyValue? heartbeat = pairsByKey.GetValueOrDefault(keys.HeartbeatKey(entry.SiloAddress));
             if (heartbeat is not null && RowJsonContext.Read(heartbeat, RowJsonContext.Default.DateTime) is var heartbeatTime
                 && heartbeatTime > entry.IAmAliveTime)
                 entry.IAmAliveTime = heartbeatTime;
-            return new Row(entry, OrleansStoreAdapter.ETagOf(pair.ModRevision), Math.Max(pair.ModRevision, heartbeat?.ModRevision ?? 0));
+            return new VersionedMembershipRow(
+                entry, OrleansStoreAdapter.ETagOf(pair.ModRevision), Math.Max(pair.ModRevision, heartbeat?.ModRevision ?? 0));
         }
     }
 
-    public IReadOnlyList<Row> Rows { get; }
+    public IReadOnlyList<VersionedMembershipRow> Rows { get; }
 
     public TableVersion Version { get; }
 
     /// <summary>The rows of the silos that have not been declared dead.</summary>
-    public IEnumerable<Row> LiveRows => Rows.Where(static row => row.Entry.Status != SiloStatus.Dead);
+    public IEnumerable<VersionedMembershipRow> LiveRows => Rows.Where(static row => row.Entry.Status != SiloStatus.Dead);
 
     /// <summary>Whether a live silo has written to this store after the given revision.</summary>
-    public bool HasSiloWrittenAfter(long rollCallRevision) => LiveRows.Any(row => row.LastWriteRevision > rollCallRevision);
+    public bool HasSiloWrittenAfter(long heartbeatRequestRevision) => LiveRows.Any(row => row.LastWriteRevision > heartbeatRequestRevision);
 
     /// <param name="Entry">The row, with the time of its last heartbeat.</param>
     /// <param name="ETag">The row's ETag.</param>
     /// <param name="LastWriteRevision">The revision of the last change to the row or to its heartbeat.</param>
-    public sealed record Row(MembershipEntry Entry, string ETag, long LastWriteRevision)
+    public sealed record VersionedMembershipRow(MembershipEntry Entry, string ETag, long LastWriteRevision)
     {
         /// <summary>
         /// Whether the store was restored after the silo last wrote. A restore raises the revision by far more than it grows between heartbeats.

@@ -19,7 +19,7 @@ internal sealed class ConfigurationHistory
             _entries.Add(entry);
         }
         (Index, Current) = _entries[^1];
-        UpdateIdentityEntryIndex();
+        UpdateFirstIndexWithIdentity();
     }
 
     public Configuration Current { get; private set; }
@@ -28,10 +28,10 @@ internal sealed class ConfigurationHistory
     public LogIndex Index { get; private set; }
 
     /// <summary>The index of the first retained configuration that has the group's current identity, or zero if there is none.</summary>
-    public LogIndex IdentityEntryIndex { get; private set; }
+    public LogIndex FirstIndexWithGroupIdentity { get; private set; }
 
     /// <summary>Whether a member was added or removed since bootstrap. Also true if older configurations have been discarded.</summary>
-    public bool HasMembershipChanged
+    public bool HasChangedSinceBootstrap
     {
         get
         {
@@ -45,7 +45,7 @@ internal sealed class ConfigurationHistory
         Invariant.Check(index > Index);
         _entries.Add(new ConfigurationEntry(index, configuration));
         (Index, Current) = _entries[^1];
-        UpdateIdentityEntryIndex();
+        UpdateFirstIndexWithIdentity();
     }
 
     /// <summary>
@@ -57,7 +57,7 @@ internal sealed class ConfigurationHistory
         while (_entries[^1].Index >= index)
             _entries.RemoveAt(_entries.Count - 1);
         (Index, Current) = _entries[^1];
-        UpdateIdentityEntryIndex();
+        UpdateFirstIndexWithIdentity();
         return _entries.Count < countBefore;
     }
 
@@ -126,16 +126,16 @@ internal sealed class ConfigurationHistory
         _entries.Clear();
         _entries.Add(new ConfigurationEntry(newBase, configuration));
         (Index, Current) = _entries[^1];
-        UpdateIdentityEntryIndex();
+        UpdateFirstIndexWithIdentity();
     }
 
-    private void UpdateIdentityEntryIndex()
+    private void UpdateFirstIndexWithIdentity()
     {
         // Count only the configurations with the current identity. A group that was forced into a new cluster had a different one before.
         int firstIndex = _entries.Count;
         while (firstIndex > 0 && Current.Identity != 0 && _entries[firstIndex - 1].Configuration.Identity == Current.Identity)
             firstIndex--;
-        IdentityEntryIndex = firstIndex < _entries.Count ? _entries[firstIndex].Index : LogIndex.Zero;
+        FirstIndexWithGroupIdentity = firstIndex < _entries.Count ? _entries[firstIndex].Index : LogIndex.Zero;
     }
 
     private void RememberIncarnations(ConfigurationEntry entry)

@@ -17,7 +17,7 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     private Entry[] _entries = new Entry[InitialCapacity];
     private long[] _cumulativeBytes = new long[InitialCapacity];
     private int _pinCount;
-    private bool _isReleased;
+    private bool _isReleasedByLog;
     private long _bytesMax;
 
     public LogIndex FirstIndex { get; private set; }
@@ -40,7 +40,7 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     /// <param name="startByteOffset">See <see cref="StartByteOffset"/>.</param>
     /// <param name="bytesMax">The size at which the chunk is full. The last entry may exceed it.</param>
     public void Initialize(LogIndex firstIndex, long startByteOffset, long bytesMax) =>
-        (FirstIndex, StartByteOffset, _bytesMax, _isReleased) = (firstIndex, startByteOffset, bytesMax, false);
+        (FirstIndex, StartByteOffset, _bytesMax, _isReleasedByLog) = (firstIndex, startByteOffset, bytesMax, false);
 
     public void Pin() => _pinCount++;
 
@@ -52,9 +52,9 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     }
 
     /// <summary>Releases the log's reference to the chunk.</summary>
-    public void Release()
+    public void ReleaseLogReference()
     {
-        _isReleased = true;
+        _isReleasedByLog = true;
         RecycleIfUnused();
     }
 
@@ -70,28 +70,28 @@ internal sealed class EntryChunk(EntryChunkPool pool)
 
     public EntryChunk CopyPrefix(int count)
     {
-        EntryChunk copy = pool.Take(FirstIndex, StartByteOffset, _bytesMax);
+        EntryChunk copy = pool.Rent(FirstIndex, StartByteOffset, _bytesMax);
         for (int i = 0; i < count; i++)
             copy.Add(_entries[i]);
         return copy;
     }
 
-    public long BytesThrough(int offset) => _cumulativeBytes[offset];
+    public long CumulativeBytesThrough(int offset) => _cumulativeBytes[offset];
 
-    public long BytesBefore(int offset) => offset == 0 ? StartByteOffset : _cumulativeBytes[offset - 1];
+    public long CumulativeBytesBefore(int offset) => offset == 0 ? StartByteOffset : _cumulativeBytes[offset - 1];
 
     /// <summary>Returns entries from an offset, limited by count and by size. Returns at least one entry.</summary>
     public EntrySlice Slice(int offset, int countMax, long bytesMax)
     {
         int count = Math.Min(countMax, Count - offset);
-        long cumulativeBytesMax = BytesBefore(offset) + bytesMax;
+        long cumulativeBytesMax = CumulativeBytesBefore(offset) + bytesMax;
         if (_cumulativeBytes[offset + count - 1] > cumulativeBytesMax)
         {
             int searchResult = Array.BinarySearch(_cumulativeBytes, offset, count, cumulativeBytesMax);
             int fittingCount = searchResult >= 0 ? searchResult - offset + 1 : ~searchResult - offset;
             count = Math.Max(1, fittingCount);
         }
-        return new EntrySlice(_entries.AsMemory(offset, count), _cumulativeBytes[offset + count - 1] - BytesBefore(offset), this);
+        return new EntrySlice(_entries.AsMemory(offset, count), _cumulativeBytes[offset + count - 1] - CumulativeBytesBefore(offset), this);
     }
 
     /// <summary>Checks each entry's index, term and cumulative byte count.</summary>
@@ -103,19 +103,19 @@ internal sealed class EntryChunk(EntryChunkPool pool)
             Entry entry = _entries[i];
             bytes += entry.SizeBytes;
             Invariant.Check(entry.Index.Value == FirstIndex.Value + i && _cumulativeBytes[i] == bytes);
-            Invariant.Check(entry.Index < terms.Base.Index || terms.Contains(entry.Position));
+            Invariant.Check(entry.Index < terms.PositionBeforeFirstEntry.Index || terms.Contains(entry.Position));
         }
     }
 
     private void RecycleIfUnused()
     {
-        if (!_isReleased || _pinCount > 0)
+        if (!_isReleasedByLog || _pinCount > 0)
             return;
-        _isReleased = false;
+        _isReleasedByLog = false;
         // Clear the slots, so that use of a returned slice fails immediately and the entries can be garbage collected.
         _entries.AsSpan(0, Count).Clear();
         Count = 0;
-        pool.Add(this);
+        pool.Return(this);
     }
 
     private void Grow()

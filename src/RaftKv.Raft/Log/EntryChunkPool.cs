@@ -9,12 +9,12 @@ internal sealed class EntryChunkPool
 
     private BoundedPool<EntryChunk> _freeChunks = new(ChunksMax);
 
-    public EntryChunk Take(LogIndex firstIndex, long startByteOffset, long bytesMax)
+    public EntryChunk Rent(LogIndex firstIndex, long startByteOffset, long bytesMax)
     {
         EntryChunk chunk = _freeChunks.Take() ?? new EntryChunk(this);
         chunk.Initialize(firstIndex, startByteOffset, bytesMax);
         return chunk;
     }
 
-    public void Add(EntryChunk chunk) => _freeChunks.Add(chunk);
+    public void Return(EntryChunk chunk) => _freeChunks.Add(chunk);
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Log;
 internal readonly record struct EntrySlice(ReadOnlyMemory<Entry> Entries, long Bytes, EntryChunk? Chunk)
 {
     /// <summary>Creates a slice of entries that are not stored in a chunk.</summary>
-    public static EntrySlice WithoutChunk(ReadOnlyMemory<Entry> entries)
+    public static EntrySlice FromUnpooledEntries(ReadOnlyMemory<Entry> entries)
     {
         long bytes = 0;
         foreach (Entry entry in entries.Span)

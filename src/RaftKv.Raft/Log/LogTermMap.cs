@@ -8,28 +8,28 @@ internal sealed class LogTermMap
 
     public LogTermMap(LogPosition @base, IReadOnlyList<LogPosition> starts, LogIndex last)
     {
-        Base = @base;
+        PositionBeforeFirstEntry = @base;
         LastIndex = last;
         _termStarts.AddRange(starts);
         CheckInvariants();
     }
 
     /// <summary>The position before the first entry.</summary>
-    public LogPosition Base { get; private set; }
+    public LogPosition PositionBeforeFirstEntry { get; private set; }
 
     public LogIndex LastIndex { get; private set; }
 
-    public Term LastTerm => _termStarts.Count == 0 ? Base.Term : _termStarts[^1].Term;
+    public Term LastTerm => _termStarts.Count == 0 ? PositionBeforeFirstEntry.Term : _termStarts[^1].Term;
 
     public LogPosition LastPosition => new(LastTerm, LastIndex);
 
     /// <summary>The term of an entry or of the base; null outside of the log.</summary>
     public Term? TermAt(LogIndex index)
     {
-        if (index > LastIndex || index < Base.Index)
+        if (index > LastIndex || index < PositionBeforeFirstEntry.Index)
             return null;
-        if (index == Base.Index)
-            return Base.Term;
+        if (index == PositionBeforeFirstEntry.Index)
+            return PositionBeforeFirstEntry.Term;
         return _termStarts[FindTermStart(index)].Term;
     }
 
@@ -46,7 +46,7 @@ internal sealed class LogTermMap
 
     public void TruncateFrom(LogIndex index)
     {
-        Invariant.Check(index > Base.Index && index <= LastIndex);
+        Invariant.Check(index > PositionBeforeFirstEntry.Index && index <= LastIndex);
         while (_termStarts.Count > 0 && _termStarts[^1].Index >= index)
             _termStarts.RemoveAt(_termStarts.Count - 1);
         LastIndex = index.Previous;
@@ -65,13 +65,13 @@ internal sealed class LogTermMap
             }
             _termStarts.RemoveAt(0);
         }
-        Base = newBase;
+        PositionBeforeFirstEntry = newBase;
     }
 
     public void ResetTo(LogPosition newBase)
     {
         _termStarts.Clear();
-        Base = newBase;
+        PositionBeforeFirstEntry = newBase;
         LastIndex = newBase.Index;
     }
 
@@ -92,14 +92,15 @@ internal sealed class LogTermMap
                 return new LogPosition(termStart.Term, end);
             end = termStart.Index.Previous;
         }
-        return Base;
+        return PositionBeforeFirstEntry;
     }
 
     /// <summary>Checks that the runs start right after the base, ascend by index and term, and lie within the log.</summary>
     public void CheckInvariants()
     {
-        Invariant.Check(LastIndex >= Base.Index && (_termStarts.Count > 0) == (LastIndex > Base.Index));
-        Invariant.Check(_termStarts.Count == 0 || (_termStarts[0].Index == Base.Index.Next && _termStarts[0].Term >= Base.Term));
+        Invariant.Check(LastIndex >= PositionBeforeFirstEntry.Index && (_termStarts.Count > 0) == (LastIndex > PositionBeforeFirstEntry.Index));
+        Invariant.Check(_termStarts.Count == 0
+            || (_termStarts[0].Index == PositionBeforeFirstEntry.Index.Next && _termStarts[0].Term >= PositionBeforeFirstEntry.Term));
         for (int i = 1; i < _termStarts.Count; i++)
             Invariant.Check(_termStarts[i].Index > _termStarts[i - 1].Index && _termStarts[i].Term > _termStarts[i - 1].Term);
         Invariant.Check(_termStarts.Count == 0 || _termStarts[^1].Index <= LastIndex);

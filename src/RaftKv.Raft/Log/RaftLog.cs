@@ -4,22 +4,22 @@ namespace RaftKv.Raft.Log;
 internal sealed class RaftLog
 {
     private readonly LogTermMap _terms;
-    private readonly EntryWindow _window;
+    private readonly InMemoryLogWindow _window;
     private readonly List<PendingWrite> _pendingWrites = [];
-    private LogIndex _submittedIndex;
+    private LogIndex _lastIndexSentToDisk;
 
     // The cumulative bytes through the commit index. It lags if the committed entry was evicted before it was committed.
-    private long _committedBytes;
+    private long _cumulativeBytesAtCommit;
 
     public RaftLog(RaftRestore restored)
     {
         _terms = new LogTermMap(restored.Base, restored.TermRuns, restored.Last);
-        _window = new EntryWindow(restored.Last);
-        _submittedIndex = restored.Last;
+        _window = new InMemoryLogWindow(restored.Last);
+        _lastIndexSentToDisk = restored.Last;
         DurableIndex = restored.Last;
     }
 
-    public LogPosition Base => _terms.Base;
+    public LogPosition Base => _terms.PositionBeforeFirstEntry;
 
     public LogPosition Last => _terms.LastPosition;
 
@@ -31,7 +31,7 @@ internal sealed class RaftLog
     /// <summary>The first entry in memory.</summary>
     public LogIndex FirstInMemory => _window.FirstIndex;
 
-    public bool HasUnwrittenEntries => _submittedIndex < LastIndex;
+    public bool HasUnwrittenEntries => _lastIndexSentToDisk < LastIndex;
 
     /// <summary>Whether a batch is being written to the disk.</summary>
     public bool IsWriting => _pendingWrites.Count > 0;
@@ -40,13 +40,13 @@ internal sealed class RaftLog
     public long BytesInMemory => _window.Bytes;
 
     /// <summary>Bytes of the entries that are not known to be on the disk. They are all in memory.</summary>
-    public long UnwrittenBytes => _window.EndByteOffset - _window.BytesThrough(DurableIndex);
+    public long UnwrittenBytes => _window.EndByteOffset - _window.CumulativeBytesThrough(DurableIndex);
 
     /// <summary>
     /// The bytes of uncommitted entries appended since startup. An entry that is committed after its eviction still counts, until an entry in memory
     /// is committed.
     /// </summary>
-    public long UncommittedBytes => _window.EndByteOffset - _committedBytes;
+    public long UncommittedBytes => _window.EndByteOffset - _cumulativeBytesAtCommit;
 
     public Term? TermAt(LogIndex index) => _terms.TermAt(index);
 
@@ -76,8 +76,8 @@ internal sealed class RaftLog
             _window.TruncateFrom(index);
         else
             _window.ResetTo(index.Previous);
-        _committedBytes = Math.Min(_committedBytes, _window.EndByteOffset);
-        _submittedIndex = LogIndex.Min(_submittedIndex, index.Previous);
+        _cumulativeBytesAtCommit = Math.Min(_cumulativeBytesAtCommit, _window.EndByteOffset);
+        _lastIndexSentToDisk = LogIndex.Min(_lastIndexSentToDisk, index.Previous);
         DurableIndex = LogIndex.Min(DurableIndex, index.Previous);
         for (int i = 0; i < _pendingWrites.Count; i++)
             _pendingWrites[i] = _pendingWrites[i] with { LastIndex = LogIndex.Min(_pendingWrites[i].LastIndex, index.Previous) };
@@ -90,8 +90,8 @@ internal sealed class RaftLog
     {
         if (!HasUnwrittenEntries)
             return default;
-        EntrySlice entries = _window.GetRange(_submittedIndex.Next, LastIndex, ref buffer);
-        _submittedIndex = LastIndex;
+        EntrySlice entries = _window.SliceAcrossChunks(_lastIndexSentToDisk.Next, LastIndex, ref buffer);
+        _lastIndexSentToDisk = LastIndex;
         _pendingWrites.Add(new PendingWrite(readyNumber, LastIndex));
         return entries;
     }
@@ -111,38 +111,38 @@ internal sealed class RaftLog
         return DurableIndex > previousDurableIndex;
     }
 
-    public EntrySlice Slice(LogIndex first, LogIndex last, long bytesMax) => _window.Slice(first, last, bytesMax);
+    public EntrySlice Slice(LogIndex first, LogIndex last, long bytesMax) => _window.SliceWithinChunk(first, last, bytesMax);
 
     /// <summary>Updates the byte count for a new commit index.</summary>
     public void OnCommitted(LogIndex index)
     {
         if (index == LastIndex)
-            _committedBytes = _window.EndByteOffset;
+            _cumulativeBytesAtCommit = _window.EndByteOffset;
         else if (_window.Contains(index))
-            _committedBytes = _window.BytesThrough(index);
+            _cumulativeBytesAtCommit = _window.CumulativeBytesThrough(index);
     }
 
     /// <summary>Evicts durable entries, oldest first, until the window fits a size.</summary>
     /// <param name="bytesMax">The most bytes to keep in memory.</param>
     /// <param name="throughIndex">The last entry that may be evicted.</param>
-    public void ShrinkWindow(long bytesMax, LogIndex throughIndex)
+    public void EvictDurableEntries(long bytesMax, LogIndex throughIndex)
     {
         if (_window.Bytes > bytesMax)
-            _window.Shrink(bytesMax, LogIndex.Min(DurableIndex, throughIndex));
+            _window.EvictOldestChunks(bytesMax, LogIndex.Min(DurableIndex, throughIndex));
     }
 
     /// <summary>Sets the target size of the window.</summary>
-    public void SetWindowTarget(long bytes) => _window.TargetBytes = bytes;
+    public void SetInMemoryTargetBytes(long bytes) => _window.TargetBytes = bytes;
 
     public void CompactTo(LogPosition newBase) => _terms.CompactTo(newBase);
 
     /// <summary>
     /// Called after the log on disk was reset to a position that had not been written yet. The entries after that position are written again.
     /// </summary>
-    public void RewriteAfter(LogPosition newBase)
+    public void MarkUnwrittenAfter(LogPosition newBase)
     {
         _terms.CompactTo(newBase);
-        _submittedIndex = newBase.Index;
+        _lastIndexSentToDisk = newBase.Index;
         DurableIndex = newBase.Index;
         _pendingWrites.Clear();
     }
@@ -151,8 +151,8 @@ internal sealed class RaftLog
     {
         _terms.ResetTo(newBase);
         _window.ResetTo(newBase.Index);
-        _committedBytes = _window.EndByteOffset;
-        _submittedIndex = newBase.Index;
+        _cumulativeBytesAtCommit = _window.EndByteOffset;
+        _lastIndexSentToDisk = newBase.Index;
         DurableIndex = newBase.Index;
         _pendingWrites.Clear();
     }
@@ -162,10 +162,10 @@ internal sealed class RaftLog
     {
         _terms.CheckInvariants();
         _window.CheckInvariants(_terms);
-        Invariant.Check(DurableIndex <= _submittedIndex && _submittedIndex <= LastIndex);
+        Invariant.Check(DurableIndex <= _lastIndexSentToDisk && _lastIndexSentToDisk <= LastIndex);
         for (int i = 0; i < _pendingWrites.Count; i++)
             Invariant.Check(
-                _pendingWrites[i].LastIndex <= _submittedIndex && (i == 0 || _pendingWrites[i].ReadyNumber > _pendingWrites[i - 1].ReadyNumber));
+                _pendingWrites[i].LastIndex <= _lastIndexSentToDisk && (i == 0 || _pendingWrites[i].ReadyNumber > _pendingWrites[i - 1].ReadyNumber));
     }
 
     private readonly record struct PendingWrite(long ReadyNumber, LogIndex LastIndex);

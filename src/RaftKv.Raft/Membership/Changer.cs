@@ -101,6 +101,6 @@ public static class Changer
                 return ChangeError.HoldsData;
             draft.Apply(change);
         }
-        return draft.VoterCount > 0 && draft.HasDataVoter ? ChangeError.None : ChangeError.NoVoterLeft;
+        return draft.VoterCount > 0 && draft.HasNonWitnessVoter ? ChangeError.None : ChangeError.NoVoterLeft;
     }
 }

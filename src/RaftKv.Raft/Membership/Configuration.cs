@@ -14,7 +14,7 @@ public sealed class Configuration : IEquatable<Configuration>
     private readonly NodeId[] _voters;
     private readonly NodeId[] _votersOutgoing;
     private readonly NodeId[] _learners;
-    private readonly NodeId[] _learnersNext;
+    private readonly NodeId[] _learnersAfterJoint;
     private readonly NodeId[] _joiningMembers;
     private readonly NodeId[] _witnesses;
     private readonly MemberIncarnation[] _incarnations;
@@ -47,7 +47,7 @@ public sealed class Configuration : IEquatable<Configuration>
         _voters = Sorted(voters);
         _votersOutgoing = Sorted(votersOutgoing);
         _learners = Sorted(learners);
-        _learnersNext = Sorted(learnersNext);
+        _learnersAfterJoint = Sorted(learnersNext);
         _joiningMembers = Sorted(joining);
         _witnesses = Sorted(witnesses);
         _incarnations = incarnations.ToArray();
@@ -56,7 +56,7 @@ public sealed class Configuration : IEquatable<Configuration>
         Array.Sort(_addresses, (left, right) => left.Node.CompareTo(right.Node));
         AutoLeave = autoLeave;
         Format = format == default ? LogFormat.First : format;
-        if (FindContradiction() is { } contradiction)
+        if (FindValidationError() is { } contradiction)
             throw new ArgumentException(contradiction);
     }
 
@@ -75,7 +75,7 @@ public sealed class Configuration : IEquatable<Configuration>
     public ReadOnlySpan<NodeId> Learners => _learners;
 
     /// <summary>Outgoing voters that become learners when the joint configuration is left, ascending.</summary>
-    public ReadOnlySpan<NodeId> LearnersNext => _learnersNext;
+    public ReadOnlySpan<NodeId> LearnersNext => _learnersAfterJoint;
 
     /// <summary>Learners that become voters once they have caught up, ascending.</summary>
     public ReadOnlySpan<NodeId> Joining => _joiningMembers;
@@ -191,8 +191,8 @@ public sealed class Configuration : IEquatable<Configuration>
             AppendSet(text.Append("&&"), _votersOutgoing);
         if (_learners.Length > 0)
             AppendSet(text.Append(" learners="), _learners);
-        if (_learnersNext.Length > 0)
-            AppendSet(text.Append(" learners_next="), _learnersNext);
+        if (_learnersAfterJoint.Length > 0)
+            AppendSet(text.Append(" learners_next="), _learnersAfterJoint);
         if (_joiningMembers.Length > 0)
             AppendSet(text.Append(" joining="), _joiningMembers);
         if (_witnesses.Length > 0)
@@ -240,11 +240,11 @@ public sealed class Configuration : IEquatable<Configuration>
         return (int)(hash ^ (hash >> 32));
     }
 
-    private NodeId[][] MemberSets => [_voters, _votersOutgoing, _learners, _learnersNext, _joiningMembers, _witnesses];
+    private NodeId[][] MemberSets => [_voters, _votersOutgoing, _learners, _learnersAfterJoint, _joiningMembers, _witnesses];
 
-    private string? FindContradiction() => ContradictionInSets() ?? ContradictionBetweenSets();
+    private string? FindValidationError() => FindErrorWithinMemberSets() ?? FindErrorBetweenMemberSets();
 
-    private string? ContradictionInSets()
+    private string? FindErrorWithinMemberSets()
     {
         foreach (NodeId[] set in MemberSets)
         {
@@ -271,7 +271,7 @@ public sealed class Configuration : IEquatable<Configuration>
         return null;
     }
 
-    private string? ContradictionBetweenSets()
+    private string? FindErrorBetweenMemberSets()
     {
         if (!Format.IsValid)
             return $"{Format} is not a valid format.";
@@ -282,7 +282,7 @@ public sealed class Configuration : IEquatable<Configuration>
             if (IsVoter(learner))
                 return $"Member {learner} cannot be both a voter and a learner.";
         }
-        foreach (NodeId nextLearner in _learnersNext)
+        foreach (NodeId nextLearner in _learnersAfterJoint)
         {
             if (!Contains(_votersOutgoing, nextLearner) || Contains(_voters, nextLearner))
                 return $"Member {nextLearner} can become a learner only if it is an outgoing voter and not an incoming one.";

@@ -20,11 +20,11 @@ namespace RaftKv.Raft.Membership;
 public static class ConfigurationCodec
 {
     private const byte Version = 1;
-    private const byte VersionWithFormat = 2;
-    private const byte VersionWithIdentity = 3;
+    private const byte VersionWithLogFormat = 2;
+    private const byte VersionWithGroupIdentity = 3;
     private const byte AutoLeaveFlag = 1;
-    private const byte ChangedFlag = 2;
-    private const int FormatBytes = 2 * sizeof(ushort);
+    private const byte ChangedSinceBootstrapFlag = 2;
+    private const int LogFormatFieldBytes = 2 * sizeof(ushort);
     private const int MemberSetCount = 6;
     private const int IncarnationBytes = 2 * sizeof(long);
 
@@ -40,22 +40,22 @@ public static class ConfigurationCodec
         int memberCount = configuration.Voters.Length + configuration.VotersOutgoing.Length + configuration.Learners.Length
             + configuration.LearnersNext.Length + configuration.Joining.Length + configuration.Witnesses.Length;
         int incarnationCount = configuration.Incarnations.Length;
-        byte version = configuration.Identity != 0 ? VersionWithIdentity
-            : configuration.Format == LogFormat.First ? Version : VersionWithFormat;
-        int headerBytes = 2 + (version == Version ? 0 : FormatBytes) + (version == VersionWithIdentity ? sizeof(long) : 0);
+        byte version = configuration.Identity != 0 ? VersionWithGroupIdentity
+            : configuration.Format == LogFormat.First ? Version : VersionWithLogFormat;
+        int headerBytes = 2 + (version == Version ? 0 : LogFormatFieldBytes) + (version == VersionWithGroupIdentity ? sizeof(long) : 0);
         byte[] bytes =
             new byte[headerBytes + (MemberSetCount + 1) * sizeof(ushort) + memberCount * sizeof(long) + incarnationCount * IncarnationBytes
-                + AddressBytes(configuration)];
-        bool hasChanged = version == VersionWithIdentity && configuration.HasChanged;
+                + MeasureAddresses(configuration)];
+        bool hasChanged = version == VersionWithGroupIdentity && configuration.HasChanged;
         bytes[0] = version;
-        bytes[1] = (byte)((configuration.AutoLeave ? AutoLeaveFlag : 0) | (hasChanged ? ChangedFlag : 0));
+        bytes[1] = (byte)((configuration.AutoLeave ? AutoLeaveFlag : 0) | (hasChanged ? ChangedSinceBootstrapFlag : 0));
         Span<byte> remainingBytes = bytes.AsSpan(2);
         if (version != Version)
         {
             WriteCount(ref remainingBytes, configuration.Format.Library);
             WriteCount(ref remainingBytes, configuration.Format.Machine);
         }
-        if (version == VersionWithIdentity)
+        if (version == VersionWithGroupIdentity)
             WriteNumber(ref remainingBytes, configuration.Identity);
         WriteSet(ref remainingBytes, configuration.Voters);
         WriteSet(ref remainingBytes, configuration.VotersOutgoing);
@@ -77,10 +77,10 @@ public static class ConfigurationCodec
     public static bool TryDecode(ReadOnlySpan<byte> bytes, out Configuration configuration)
     {
         configuration = Configuration.Empty;
-        if (bytes.Length < 2 || bytes[0] is not (Version or VersionWithFormat or VersionWithIdentity))
+        if (bytes.Length < 2 || bytes[0] is not (Version or VersionWithLogFormat or VersionWithGroupIdentity))
             return false;
         (byte version, byte flags) = (bytes[0], bytes[1]);
-        if (flags > (version == VersionWithIdentity ? AutoLeaveFlag | ChangedFlag : AutoLeaveFlag))
+        if (flags > (version == VersionWithGroupIdentity ? AutoLeaveFlag | ChangedSinceBootstrapFlag : AutoLeaveFlag))
             return false;
         bool autoLeave = (flags & AutoLeaveFlag) != 0;
         ReadOnlySpan<byte> remainingBytes = bytes[2..];
@@ -88,7 +88,7 @@ public static class ConfigurationCodec
         if (version != Version && !TryReadFormat(ref remainingBytes, out format))
             return false;
         long groupIdentity = 0;
-        if (version == VersionWithIdentity && !TryReadIdentity(ref remainingBytes, format, out groupIdentity))
+        if (version == VersionWithGroupIdentity && !TryReadIdentity(ref remainingBytes, format, out groupIdentity))
             return false;
         NodeId[][] memberSets = new NodeId[MemberSetCount][];
         for (int i = 0; i < MemberSetCount; i++)
@@ -107,7 +107,7 @@ public static class ConfigurationCodec
                     addresses, format)
                 {
                     Identity = groupIdentity,
-                    HasChanged = (flags & ChangedFlag) != 0,
+                    HasChanged = (flags & ChangedSinceBootstrapFlag) != 0,
                 };
             return true;
         }
@@ -121,11 +121,11 @@ public static class ConfigurationCodec
     private static bool TryReadFormat(ref ReadOnlySpan<byte> remainingBytes, out LogFormat format)
     {
         format = default;
-        if (remainingBytes.Length < FormatBytes)
+        if (remainingBytes.Length < LogFormatFieldBytes)
             return false;
         format = new LogFormat(
             BinaryPrimitives.ReadUInt16LittleEndian(remainingBytes), BinaryPrimitives.ReadUInt16LittleEndian(remainingBytes[sizeof(ushort)..]));
-        remainingBytes = remainingBytes[FormatBytes..];
+        remainingBytes = remainingBytes[LogFormatFieldBytes..];
         return format.IsValid && format != LogFormat.First;
     }
 
@@ -139,7 +139,7 @@ public static class ConfigurationCodec
         return groupIdentity != 0;
     }
 
-    private static int AddressBytes(Configuration configuration)
+    private static int MeasureAddresses(Configuration configuration)
     {
         int bytes = configuration.Addresses.IsEmpty ? 0 : sizeof(ushort);
         foreach (MemberAddress address in configuration.Addresses)

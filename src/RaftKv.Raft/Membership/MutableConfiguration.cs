@@ -6,7 +6,7 @@ internal sealed class MutableConfiguration
     private readonly SortedSet<NodeId> _voters;
     private readonly SortedSet<NodeId> _outgoingVoters;
     private readonly SortedSet<NodeId> _learners;
-    private readonly SortedSet<NodeId> _learnersNext;
+    private readonly SortedSet<NodeId> _learnersAfterJoint;
     private readonly SortedSet<NodeId> _joiningMembers;
     private readonly SortedSet<NodeId> _witnesses;
     private readonly SortedList<NodeId, long> _incarnations = [];
@@ -14,16 +14,16 @@ internal sealed class MutableConfiguration
     private readonly NodeId[] _originalMembers;
     private LogFormat _format;
     private long _groupIdentity;
-    private bool _hasChanged;
+    private bool _hasChangedSinceBootstrap;
 
     public MutableConfiguration(Configuration configuration)
     {
-        (_format, _groupIdentity, _hasChanged) = (configuration.Format, configuration.Identity, configuration.HasChanged);
+        (_format, _groupIdentity, _hasChangedSinceBootstrap) = (configuration.Format, configuration.Identity, configuration.HasChanged);
         _originalMembers = configuration.Members();
         _voters = [.. configuration.Voters];
         _outgoingVoters = [.. configuration.VotersOutgoing];
         _learners = [.. configuration.Learners];
-        _learnersNext = [.. configuration.LearnersNext];
+        _learnersAfterJoint = [.. configuration.LearnersNext];
         _joiningMembers = [.. configuration.Joining];
         _witnesses = [.. configuration.Witnesses];
         foreach (MemberIncarnation incarnation in configuration.Incarnations)
@@ -38,7 +38,7 @@ internal sealed class MutableConfiguration
 
     public bool IsWitness(NodeId node) => _witnesses.Contains(node);
 
-    public bool HasDataVoter => !_voters.IsSubsetOf(_witnesses);
+    public bool HasNonWitnessVoter => !_voters.IsSubsetOf(_witnesses);
 
     public void Apply(MemberChange change)
     {
@@ -76,26 +76,26 @@ internal sealed class MutableConfiguration
     /// Records a member's new disk, and takes its vote until it has caught up. Each set of voters loses at most this member, so the old and new
     /// quorums overlap in a joint configuration too (thesis 4.1). An outgoing voter is demoted or removed early.
     /// </summary>
-    public void Readmit(NodeId node, long incarnation)
+    public void ReadmitWithNewDisk(NodeId node, long incarnation)
     {
         _outgoingVoters.Remove(node);
         if (_voters.Remove(node))
             Apply(new MemberChange(MemberChangeKind.Join, node));
-        else if (_learnersNext.Contains(node))
+        else if (_learnersAfterJoint.Contains(node))
             MakeLearner(node);
         SetIncarnation(node, incarnation);
     }
 
     public void SetFormat(LogFormat format) => _format = format;
 
-    public void SetIdentity(long identity, bool hasChanged) => (_groupIdentity, _hasChanged) = (identity, hasChanged);
+    public void SetGroupIdentity(long identity, bool hasChanged) => (_groupIdentity, _hasChangedSinceBootstrap) = (identity, hasChanged);
 
     public void EnterJoint() => _outgoingVoters.UnionWith(_voters);
 
     public void LeaveJoint()
     {
-        _learners.UnionWith(_learnersNext);
-        _learnersNext.Clear();
+        _learners.UnionWith(_learnersAfterJoint);
+        _learnersAfterJoint.Clear();
         _outgoingVoters.Clear();
     }
 
@@ -113,11 +113,11 @@ internal sealed class MutableConfiguration
             [.. _addresses.Where(pair => IsMember(pair.Key)).Select(pair => new MemberAddress(pair.Key, pair.Value))];
         SortedSet<NodeId> members = [.. _voters, .. _outgoingVoters, .. _learners];
         return new Configuration(
-            [.. _voters], [.. _outgoingVoters], [.. _learners], [.. _learnersNext], autoLeave, [.. _joiningMembers], [.. _witnesses],
+            [.. _voters], [.. _outgoingVoters], [.. _learners], [.. _learnersAfterJoint], autoLeave, [.. _joiningMembers], [.. _witnesses],
             [.. incarnations], addresses, _format)
         {
             Identity = _groupIdentity,
-            HasChanged = _groupIdentity != 0 && (_hasChanged || !members.SetEquals(_originalMembers)),
+            HasChanged = _groupIdentity != 0 && (_hasChangedSinceBootstrap || !members.SetEquals(_originalMembers)),
         };
     }
 
@@ -131,7 +131,7 @@ internal sealed class MutableConfiguration
     private void MakeVoter(NodeId node)
     {
         _learners.Remove(node);
-        _learnersNext.Remove(node);
+        _learnersAfterJoint.Remove(node);
         _voters.Add(node);
     }
 
@@ -145,7 +145,7 @@ internal sealed class MutableConfiguration
         }
         Remove(node);
         if (_outgoingVoters.Contains(node))
-            _learnersNext.Add(node);
+            _learnersAfterJoint.Add(node);
         else
             _learners.Add(node);
     }
@@ -154,6 +154,6 @@ internal sealed class MutableConfiguration
     {
         _voters.Remove(node);
         _learners.Remove(node);
-        _learnersNext.Remove(node);
+        _learnersAfterJoint.Remove(node);
     }
 }

@@ -46,7 +46,7 @@ public abstract class Message
     }
 
     /// <summary>Prepares a pooled message for a new recipient and term.</summary>
-    internal void Readdress(NodeId to, Term term) => (_header, _isReturnedToPool) = (_header with { To = to, Term = term }, false);
+    internal void ResetHeaderForReuse(NodeId to, Term term) => (_header, _isReturnedToPool) = (_header with { To = to, Term = term }, false);
 
     /// <summary>Marks the message as returned to the core, so that further use fails.</summary>
     internal void MarkReturnedToPool()

@@ -6,17 +6,17 @@ namespace RaftKv.Raft.Messages;
 internal sealed class MessagePool(RaftOptions options)
 {
     // The pool size for each kind. It covers a group's messages in flight at typical latency. A larger pool would waste memory in idle groups.
-    private const int MessagesMax = 128;
+    private const int MessagesPerKindMax = 128;
 
-    private BoundedPool<AppendRequest> _appendRequests = new(MessagesMax);
-    private BoundedPool<AppendResponse> _appendResponses = new(MessagesMax);
-    private BoundedPool<Heartbeat> _heartbeats = new(MessagesMax);
-    private BoundedPool<HeartbeatResponse> _heartbeatResponses = new(MessagesMax);
+    private BoundedPool<AppendRequest> _appendRequests = new(MessagesPerKindMax);
+    private BoundedPool<AppendResponse> _appendResponses = new(MessagesPerKindMax);
+    private BoundedPool<Heartbeat> _heartbeats = new(MessagesPerKindMax);
+    private BoundedPool<HeartbeatResponse> _heartbeatResponses = new(MessagesPerKindMax);
 
     public AppendRequest RentAppendRequest(NodeId to, Term term, LogPosition previous, LogIndex commitIndex, in EntrySlice slice)
     {
         AppendRequest message = _appendRequests.Take() ?? new AppendRequest(options);
-        message.Readdress(to, term);
+        message.ResetHeaderForReuse(to, term);
         message.SetBody(previous, commitIndex, in slice);
         return message;
     }
@@ -24,7 +24,7 @@ internal sealed class MessagePool(RaftOptions options)
     public AppendResponse RentAppendResponse(NodeId to, Term term, LogIndex matchIndex)
     {
         AppendResponse message = _appendResponses.Take() ?? new AppendResponse(options);
-        message.Readdress(to, term);
+        message.ResetHeaderForReuse(to, term);
         message.SetBody(matchIndex);
         return message;
     }
@@ -32,7 +32,7 @@ internal sealed class MessagePool(RaftOptions options)
     public Heartbeat RentHeartbeat(NodeId to, Term term, LogIndex commitIndex, long round, bool quiesce)
     {
         Heartbeat message = _heartbeats.Take() ?? new Heartbeat(options);
-        message.Readdress(to, term);
+        message.ResetHeaderForReuse(to, term);
         message.SetBody(commitIndex, round, quiesce);
         return message;
     }
@@ -40,7 +40,7 @@ internal sealed class MessagePool(RaftOptions options)
     public HeartbeatResponse RentHeartbeatResponse(NodeId to, Term term, long round)
     {
         HeartbeatResponse message = _heartbeatResponses.Take() ?? new HeartbeatResponse(options);
-        message.Readdress(to, term);
+        message.ResetHeaderForReuse(to, term);
         message.SetBody(round);
         return message;
     }

@@ -19,8 +19,8 @@ public sealed class Ready
     private ReusableList<Message> _sendNow;
     private ReusableList<Message> _sendAfterPersist;
     private ReadOnlyMemory<Entry> _entriesToApply;
-    private EntryChunk? _applyChunk;
-    private ReadyExtras? _extras;
+    private EntryChunk? _pinnedApplyChunk;
+    private InfrequentReadyOutputs? _extras;
     private bool _isReturnedToPool;
     private long _readyNumber;
 
@@ -47,7 +47,7 @@ public sealed class Ready
     public ReadOnlyMemory<LogRange> ReadLog => ValidatedSelf._extras?.RangesToRead ?? default;
 
     /// <summary>Snapshots to fetch from the leader, because it has compacted entries that this member needs.</summary>
-    public ReadOnlyMemory<SnapshotOrder> Snapshots => ValidatedSelf._extras?.Snapshots ?? default;
+    public ReadOnlyMemory<SnapshotOrder> Snapshots => ValidatedSelf._extras?.SnapshotsToFetch ?? default;
 
     /// <summary>The results of <see cref="RaftCore.Read"/>.</summary>
     public ReadOnlyMemory<ReadResult> Reads => ValidatedSelf._extras?.ReadResults ?? default;
@@ -61,7 +61,7 @@ public sealed class Ready
     /// <summary>Whether it has no messages, results or events yet.</summary>
     internal bool IsEmpty => _sendNow.Count == 0 && _sendAfterPersist.Count == 0 && _extras is null or { IsEmpty: true };
 
-    internal ReadyExtras Extras => _extras ??= new ReadyExtras();
+    internal InfrequentReadyOutputs Extras => _extras ??= new InfrequentReadyOutputs();
 
     private Ready ValidatedSelf => _isReturnedToPool
         ? throw new InvalidOperationException($"This {nameof(Ready)} was already returned to the Raft core, and can no longer be used.")
@@ -74,7 +74,7 @@ public sealed class Ready
     internal void SendAfterPersisting(Message message) => _sendAfterPersist.Add(message);
 
     /// <summary>Makes the deferred messages sendable immediately. Called when no disk write is pending.</summary>
-    internal void SendDeferredMessagesNow()
+    internal void MoveAfterPersistToSendNow()
     {
         if (_sendAfterPersist.Count > 0)
             _sendNow.MoveFrom(ref _sendAfterPersist);
@@ -95,7 +95,7 @@ public sealed class Ready
     {
         batch.Chunk?.Pin();
         _entriesToApply = batch.Entries;
-        _applyChunk = batch.Chunk;
+        _pinnedApplyChunk = batch.Chunk;
     }
 
     /// <summary>Discards the collected messages and results.</summary>
@@ -107,7 +107,7 @@ public sealed class Ready
     }
 
     /// <summary>Releases the contents for reuse, after the caller has finished with them.</summary>
-    internal void Release(MessagePool messagePool)
+    internal void ReleaseContentsForReuse(MessagePool messagePool)
     {
         _ = ValidatedSelf;
         foreach (Message message in _sendNow.Span)
@@ -118,8 +118,8 @@ public sealed class Ready
         if (_hasPersistBatch)
             _batch!.Release();
         _hasPersistBatch = false;
-        _applyChunk?.Unpin();
-        _applyChunk = null;
+        _pinnedApplyChunk?.Unpin();
+        _pinnedApplyChunk = null;
         _entriesToApply = default;
         _isReturnedToPool = true;
     }

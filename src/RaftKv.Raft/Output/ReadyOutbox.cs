@@ -40,7 +40,7 @@ internal sealed class ReadyOutbox(MessagePool messagePool)
 
     public void Return(Ready ready)
     {
-        ready.Release(messagePool);
+        ready.ReleaseContentsForReuse(messagePool);
         _readyPool.Add(ready);
     }
 

@@ -14,10 +14,10 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
     public int Count => _waitingRequestIds.Count + _inFlightRequestIds.Count;
 
     /// <summary>The sequence number of the request in flight.</summary>
-    public long Sequence { get; private set; }
+    public long InFlightRequestSequence { get; private set; }
 
     /// <summary>Whether a request must be sent or resent.</summary>
-    public bool MustSend { get; private set; }
+    public bool MustSendReadIndexRequest { get; private set; }
 
     public void Add(long requestId)
     {
@@ -26,20 +26,20 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
             StartNextBatch();
     }
 
-    public void MarkSent() => MustSend = false;
+    public void MarkSent() => MustSendReadIndexRequest = false;
 
     /// <summary>Schedules the pending request to be sent to the new leader.</summary>
-    public void OnLeaderChanged() => MustSend = _inFlightRequestIds.Count > 0;
+    public void OnLeaderChanged() => MustSendReadIndexRequest = _inFlightRequestIds.Count > 0;
 
     /// <summary>Schedules a retry if the response is late. Returns the reads that timed out.</summary>
-    public IReadOnlyList<long> Tick()
+    public IReadOnlyList<long> TickAndTakeTimedOutIds()
     {
         if (_inFlightRequestIds.Count == 0)
             return [];
         _ticksInFlight++;
         if (_ticksInFlight < timeoutTicks)
         {
-            MustSend |= _ticksInFlight % 2 == 0;
+            MustSendReadIndexRequest |= _ticksInFlight % 2 == 0;
             return [];
         }
         List<long> timedOutRequestIds = _inFlightRequestIds;
@@ -49,9 +49,9 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
     }
 
     /// <summary>Handles a response, and returns the reads that it completes.</summary>
-    public IReadOnlyList<long> OnResponse(long sequence)
+    public IReadOnlyList<long> TakeIdsCompletedByResponse(long sequence)
     {
-        if (sequence != Sequence || _inFlightRequestIds.Count == 0)
+        if (sequence != InFlightRequestSequence || _inFlightRequestIds.Count == 0)
             return [];
         List<long> servedRequestIds = _inFlightRequestIds;
         _inFlightRequestIds = [];
@@ -64,7 +64,7 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
         List<long> allRequestIds = [.. _inFlightRequestIds, .. _waitingRequestIds];
         _inFlightRequestIds = [];
         _waitingRequestIds = [];
-        MustSend = false;
+        MustSendReadIndexRequest = false;
         return allRequestIds;
     }
 
@@ -72,8 +72,8 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
     {
         (_inFlightRequestIds, _waitingRequestIds) = (_waitingRequestIds, _inFlightRequestIds);
         _ticksInFlight = 0;
-        MustSend = _inFlightRequestIds.Count > 0;
-        if (MustSend)
-            Sequence = nextSequence();
+        MustSendReadIndexRequest = _inFlightRequestIds.Count > 0;
+        if (MustSendReadIndexRequest)
+            InFlightRequestSequence = nextSequence();
     }
 }

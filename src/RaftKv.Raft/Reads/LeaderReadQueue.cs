@@ -12,13 +12,13 @@ internal sealed class LeaderReadQueue
     // The reads that the last round served. The next round reuses the list.
     private List<LeaderReadRequest> _confirmedReads = [];
     private readonly List<LeaderReadRequest> _emptyList = [];
-    private long _inFlightRound;
-    private LogIndex _inFlightIndex;
+    private long _inFlightHeartbeatRound;
+    private LogIndex _inFlightReadIndex;
 
     public int Count => _waitingReads.Count + _inFlightReads.Count;
 
     /// <summary>Whether reads are waiting and no round is in flight.</summary>
-    public bool CanStartRound => _waitingReads.Count > 0 && _inFlightReads.Count == 0;
+    public bool CanStartHeartbeatRound => _waitingReads.Count > 0 && _inFlightReads.Count == 0;
 
     public void Add(LeaderReadRequest read) => _waitingReads.Add(read);
 
@@ -27,18 +27,18 @@ internal sealed class LeaderReadQueue
     {
         Invariant.Check(_inFlightReads.Count == 0);
         (_inFlightReads, _waitingReads) = (_waitingReads, _inFlightReads);
-        _inFlightRound = round;
-        _inFlightIndex = commitIndex;
+        _inFlightHeartbeatRound = round;
+        _inFlightReadIndex = commitIndex;
     }
 
     /// <summary>Returns the reads that a confirmed round serves, if any, and their read index. The list is valid until the next call.</summary>
     public (List<LeaderReadRequest> Reads, LogIndex Index) TakeConfirmed(long round)
     {
-        if (_inFlightReads.Count == 0 || round < _inFlightRound)
+        if (_inFlightReads.Count == 0 || round < _inFlightHeartbeatRound)
             return (_emptyList, default);
         _confirmedReads.Clear();
         (_confirmedReads, _inFlightReads) = (_inFlightReads, _confirmedReads);
-        return (_confirmedReads, _inFlightIndex);
+        return (_confirmedReads, _inFlightReadIndex);
     }
 
     /// <summary>Removes and returns all reads. Used when the leader steps down.</summary>

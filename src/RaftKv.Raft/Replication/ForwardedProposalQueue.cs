@@ -54,7 +54,7 @@ internal sealed class ForwardedProposalQueue(int countMax, int timeoutTicks)
     }
 
     /// <summary>Advances time, and returns the IDs of the proposals that timed out.</summary>
-    public IReadOnlyList<long> Tick()
+    public IReadOnlyList<long> TickAndTakeTimedOutIds()
     {
         _currentTick++;
         int timedOutCount = 0;

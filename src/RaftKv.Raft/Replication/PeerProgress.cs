@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Replication;
 /// </remarks>
 internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options)
 {
-    private WriteLatencyEstimator _latency;
+    private WriteLatencyEstimator _ackLatency;
 
     public NodeId Id { get; } = id;
 
@@ -29,19 +29,19 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public bool IsActive { get; set; } = true;
 
     /// <summary>Whether the peer responded between the last two quorum checks.</summary>
-    public bool WasActive { get; set; }
+    public bool WasActiveAtLastQuorumCheck { get; set; }
 
     /// <summary>Whether the peer has responded within the last one to two election timeouts.</summary>
-    public bool IsRecentlyActive => IsActive || WasActive;
+    public bool IsRecentlyActive => IsActive || WasActiveAtLastQuorumCheck;
 
     /// <summary>The tick of the peer's last response. If there is none, the tick at which the leader began to wait.</summary>
     public long LastContactTick { get; set; }
 
     /// <summary>Whether the peer has responded since this leader was elected or resumed from quiescence.</summary>
-    public bool HasResponded { get; set; }
+    public bool HasRespondedSinceElectionOrWake { get; set; }
 
     /// <summary>The last confirmation round that the peer echoed.</summary>
-    public long AcknowledgedRound { get; set; }
+    public long AcknowledgedHeartbeatRound { get; set; }
 
     /// <summary>The commit index that the peer will know once all sent messages arrive.</summary>
     public LogIndex SentCommitIndex { get; set; }
@@ -61,9 +61,9 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public int HeartbeatsSinceSnapshotReport { get; set; }
 
     /// <summary>How long the peer takes to acknowledge entries.</summary>
-    public WriteLatencyEstimator Latency => _latency;
+    public WriteLatencyEstimator AckLatency => _ackLatency;
 
-    public PeerAvailability Availability { get; } = new();
+    public PeerDownDetector Availability { get; } = new();
 
     public bool CanSend => State switch
     {
@@ -72,7 +72,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
         _ => false,
     };
 
-    public void Tick() => _latency.Tick(isWaiting: IsProbeSent || Inflight.Count > 0);
+    public void Tick() => _ackLatency.Tick(isWaiting: IsProbeSent || Inflight.Count > 0);
 
     public void OnSent(LogIndex lastIndex, long bytes)
     {
@@ -93,7 +93,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
         if (hasAdvanced)
         {
             MatchIndex = matchIndex;
-            _latency.OnWriteCompleted();
+            _ackLatency.OnWriteCompleted();
         }
         if (State != PeerState.Replicate)
             TransitionTo(PeerState.Replicate);

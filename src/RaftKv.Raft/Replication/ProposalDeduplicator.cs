@@ -9,11 +9,11 @@ internal sealed class ProposalDeduplicator
     // The most sessions to track. A restarted member has a new session, but messages from its earlier sessions may still be in flight.
     private const int SessionsMax = 64;
 
-    private readonly List<TrackedSession> _sessions = [];
+    private readonly List<SessionSeenRequests> _sessions = [];
 
     public bool TryMarkSeen(NodeId origin, long sessionId, long requestId)
     {
-        TrackedSession tracked = FindSessionIndex(origin, sessionId) is { } index ? MoveToEnd(index) : AddSession(origin, sessionId);
+        SessionSeenRequests tracked = FindSessionIndex(origin, sessionId) is { } index ? MarkMostRecentlyUsed(index) : AddSession(origin, sessionId);
         return tracked.Window.TryMarkSeen(requestId);
     }
 
@@ -32,9 +32,9 @@ internal sealed class ProposalDeduplicator
     }
 
     // Moves a session to the end of the list, so that the least recently used session is evicted first.
-    private TrackedSession MoveToEnd(int index)
+    private SessionSeenRequests MarkMostRecentlyUsed(int index)
     {
-        TrackedSession tracked = _sessions[index];
+        SessionSeenRequests tracked = _sessions[index];
         if (index == _sessions.Count - 1)
             return tracked;
         _sessions.RemoveAt(index);
@@ -42,14 +42,14 @@ internal sealed class ProposalDeduplicator
         return tracked;
     }
 
-    private TrackedSession AddSession(NodeId origin, long sessionId)
+    private SessionSeenRequests AddSession(NodeId origin, long sessionId)
     {
         if (_sessions.Count == SessionsMax)
             _sessions.RemoveAt(0);
-        TrackedSession tracked = new(origin, sessionId, new SeenRequestIdWindow());
+        SessionSeenRequests tracked = new(origin, sessionId, new SeenRequestIdWindow());
         _sessions.Add(tracked);
         return tracked;
     }
 
-    private sealed record TrackedSession(NodeId Origin, long SessionId, SeenRequestIdWindow Window);
+    private sealed record SessionSeenRequests(NodeId Origin, long SessionId, SeenRequestIdWindow Window);
 }

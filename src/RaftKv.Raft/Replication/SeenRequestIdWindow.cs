@@ -3,20 +3,20 @@ namespace RaftKv.Raft.Replication;
 /// <summary>Tracks which of a session's latest 65,536 request IDs have been seen.</summary>
 internal sealed class SeenRequestIdWindow
 {
-    private const int Size = 65_536;
+    private const int TrackedIdCount = 65_536;
     private const int WordBits = 64;
 
-    private readonly ulong[] _seenBitmap = new ulong[Size / WordBits];
+    private readonly ulong[] _seenBitmap = new ulong[TrackedIdCount / WordBits];
     private long _highestRequestId = -1;
 
     /// <summary>Marks an ID as seen. Returns false if it was already seen, or is too old to be tracked.</summary>
     public bool TryMarkSeen(long requestId)
     {
-        if (requestId < 0 || requestId <= _highestRequestId - Size)
+        if (requestId < 0 || requestId <= _highestRequestId - TrackedIdCount)
             return false;
         if (requestId > _highestRequestId)
         {
-            ForgetBetween(_highestRequestId, requestId);
+            ClearBitsOfSkippedIds(_highestRequestId, requestId);
             _highestRequestId = requestId;
         }
         else if ((BitmapWordOf(requestId) & BitMaskOf(requestId)) != 0)
@@ -27,16 +27,16 @@ internal sealed class SeenRequestIdWindow
 
     /// <summary>Whether an ID was seen, or is too old to be tracked.</summary>
     public bool MayHaveSeen(long requestId) =>
-        requestId <= _highestRequestId && (requestId <= _highestRequestId - Size || (BitmapWordOf(requestId) & BitMaskOf(requestId)) != 0);
+        requestId <= _highestRequestId && (requestId <= _highestRequestId - TrackedIdCount || (BitmapWordOf(requestId) & BitMaskOf(requestId)) != 0);
 
     private static ulong BitMaskOf(long requestId) => 1UL << (int)(requestId % WordBits);
 
     private ref ulong BitmapWordOf(long requestId) => ref _seenBitmap[requestId / WordBits % _seenBitmap.Length];
 
     // Clears the bits of skipped IDs, which still hold values from the previous pass through the ring.
-    private void ForgetBetween(long highestRequestId, long requestId)
+    private void ClearBitsOfSkippedIds(long highestRequestId, long requestId)
     {
-        if (requestId - Size >= highestRequestId)
+        if (requestId - TrackedIdCount >= highestRequestId)
         {
             _seenBitmap.AsSpan().Clear();
             return;

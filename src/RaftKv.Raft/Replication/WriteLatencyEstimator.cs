@@ -9,21 +9,21 @@ internal struct WriteLatencyEstimator
 
     private int _peakTicks;
     private int _idleTicks;
-    private bool _hasCompletedInTick;
+    private bool _hasWriteCompletedThisTick;
 
     /// <summary>For how many ticks writes have been waiting without any of them completing.</summary>
-    public int WaitingTicks { get; private set; }
+    public int TicksWithoutWriteProgress { get; private set; }
 
     /// <summary>The estimate, including the write in flight.</summary>
-    public readonly int EstimatedTicks => Math.Max(_peakTicks, WaitingTicks);
+    public readonly int EstimatedTicks => Math.Max(_peakTicks, TicksWithoutWriteProgress);
 
     /// <summary>The estimate from completed writes, rounded down. It is 0 for a write that merely spans a tick.</summary>
-    public readonly int CompletedWriteTicks => Math.Max(0, _peakTicks - 1);
+    public readonly int CompletedWriteLatencyTicks => Math.Max(0, _peakTicks - 1);
 
     public void Tick(bool isWaiting)
     {
-        _hasCompletedInTick = false;
-        (WaitingTicks, _idleTicks) = isWaiting ? (WaitingTicks + 1, 0) : (0, _idleTicks + 1);
+        _hasWriteCompletedThisTick = false;
+        (TicksWithoutWriteProgress, _idleTicks) = isWaiting ? (TicksWithoutWriteProgress + 1, 0) : (0, _idleTicks + 1);
         if (_idleTicks == HalfLifeTicks)
             (_peakTicks, _idleTicks) = (_peakTicks / 2, 0);
     }
@@ -31,8 +31,8 @@ internal struct WriteLatencyEstimator
     /// <summary>Records a completed write. Writes that complete in the same tick count once, because one flush acknowledges many.</summary>
     public void OnWriteCompleted()
     {
-        if (!_hasCompletedInTick)
-            _peakTicks = Math.Max(WaitingTicks, (int)(_peakTicks * 7L / 8));
-        (WaitingTicks, _hasCompletedInTick) = (0, true);
+        if (!_hasWriteCompletedThisTick)
+            _peakTicks = Math.Max(TicksWithoutWriteProgress, (int)(_peakTicks * 7L / 8));
+        (TicksWithoutWriteProgress, _hasWriteCompletedThisTick) = (0, true);
     }
 }

@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>The base of the roles that collect votes or pre-votes.</summary>
-internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : RoleState(protocol)
+internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : RaftRoleBase(protocol)
 {
     /// <summary>
     /// The votes of the current term. Null unless this member has campaigned without interruption since it incremented the term. They are kept after
@@ -22,8 +22,8 @@ internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : Role
     {
         if (++ElapsedTicks < Protocol.ElectionTimeoutTicks + ExtraTimeoutTicks)
             return;
-        if (Protocol.MayLead)
-            Campaign();
+        if (Protocol.MayCampaign)
+            CampaignIfEligible();
         else
             Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }

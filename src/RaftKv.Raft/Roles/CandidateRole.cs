@@ -6,7 +6,7 @@ namespace RaftKv.Raft.Roles;
 internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer) : CampaignRole(protocol, new VoteTally())
 {
     // The ticks after which a contested election is treated as a split vote. A winner would normally have emerged by then.
-    private const int SplitVoteTicks = 2;
+    private const int SplitVoteTimeoutTicks = 2;
 
     // The best other candidate in this term, or null if none is known.
     private CandidateRank? _bestRival;
@@ -16,7 +16,7 @@ internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer
     public override Role Kind => Role.Candidate;
 
     // Extend the timeout by this member's own flush time, because the voters' disks are probably just as slow.
-    protected override int ExtraTimeoutTicks => Protocol.FlushAllowanceTicks(Math.Max(0, _flushTicks - 1));
+    protected override int ExtraTimeoutTicks => Protocol.ExtraTimeoutTicksForFlushes(Math.Max(0, _flushTicks - 1));
 
     public override void Enter()
     {
@@ -47,12 +47,13 @@ internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer
             return;
         base.Tick();
         bool isBestCandidate = _bestRival is { } rival && new CandidateRank(Protocol.Self, Protocol.Log.Last).Beats(rival);
-        if (Protocol.Role == this && isBestCandidate && ElapsedTicks >= SplitVoteTicks + ExtraTimeoutTicks + Protocol.Options.ElectionDelayTicks)
-            Campaign();
+        if (Protocol.Role == this && isBestCandidate
+            && ElapsedTicks >= SplitVoteTimeoutTicks + ExtraTimeoutTicks + Protocol.Options.ElectionDelayTicks)
+            CampaignIfEligible();
     }
 
     /// <summary>Records another candidate in the same term.</summary>
-    public void RecordRival(CandidateRank rival) => _bestRival = _bestRival is { } best && best.Beats(rival) ? best : rival;
+    public void RecordRivalCandidate(CandidateRank rival) => _bestRival = _bestRival is { } best && best.Beats(rival) ? best : rival;
 
     public override void OnPersisted()
     {

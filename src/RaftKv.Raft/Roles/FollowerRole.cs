@@ -5,22 +5,22 @@ using RaftKv.Raft.Replication;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Follows a leader, and forwards proposals and reads to it. Starts an election if the leader's messages stop (Raft 5.2).</summary>
-internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
+internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
 {
     private readonly ForwardedProposalQueue _proposals = new(protocol.Options.ForwardedProposalsMax, 2 * protocol.Options.ElectionTicks);
     private readonly ForwardedReadQueue _reads = new(2 * protocol.Options.ElectionTicks, protocol.NextReadSequence);
-    private int _ticksSinceContact;
+    private int _electionElapsedTicks;
 
     public override Role Kind => Role.Follower;
 
     public override bool HasRecentLeaderContact =>
-        Protocol.Options.CheckQuorum && Protocol.Leader != NodeId.None && _ticksSinceContact < Protocol.Options.ElectionTicks;
+        Protocol.Options.CheckQuorum && Protocol.Leader != NodeId.None && _electionElapsedTicks < Protocol.Options.ElectionTicks;
 
     /// <summary>Restarts the election timeout, after a message from the leader or a granted vote (Raft 5.2).</summary>
-    public void ResetElectionTimer() => _ticksSinceContact = 0;
+    public void ResetElectionTimer() => _electionElapsedTicks = 0;
 
     // Restarts the election timeout, because silence during quiescence does not mean that the leader failed.
-    public override void OnWake() => ResetElectionTimer();
+    public override void OnWakeFromQuiescence() => ResetElectionTimer();
 
     public override void Leave()
     {
@@ -33,20 +33,20 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
 
     public override void Tick()
     {
-        DropReads(_reads.Tick());
-        CompleteProposals(_proposals.Tick(), ProposeStatus.Unknown);
+        DropReads(_reads.TickAndTakeTimedOutIds());
+        CompleteProposals(_proposals.TickAndTakeTimedOutIds(), ProposeStatus.Unknown);
         // Pause the election timeout during the flush, because the candidate cannot win before this member's vote has been sent.
         if (Protocol.Leader == NodeId.None && !Protocol.IsVoteDurable)
             ResetElectionTimer();
-        _ticksSinceContact++;
-        if (_ticksSinceContact < Protocol.ElectionTimeoutTicks && !Protocol.EarlyElection.IsDue)
+        _electionElapsedTicks++;
+        if (_electionElapsedTicks < Protocol.ElectionTimeoutTicks && !Protocol.EarlyElection.IsCampaignDue)
             return;
         if (Protocol.Leader != NodeId.None)
-            Protocol.LostLeader = Protocol.Leader;
+            Protocol.LastUnreachableLeader = Protocol.Leader;
 
         // A learner cannot campaign, but must stop reporting an unreachable leader as the current leader.
-        if (Protocol.MayLead)
-            Campaign();
+        if (Protocol.MayCampaign)
+            CampaignIfEligible();
         else if (Protocol.Leader != NodeId.None && !Protocol.Configuration.IsVoter(Protocol.Self))
             Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
@@ -57,7 +57,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         {
             case MessageKind.AppendRequest:
                 OnLeaderContact(message.From);
-                return AppendHandler.Receive(Protocol, (AppendRequest)message);
+                return AppendRequestHandler.Receive(Protocol, (AppendRequest)message);
             case MessageKind.Heartbeat:
                 OnLeaderContact(message.From);
                 return Receive((Heartbeat)message);
@@ -66,7 +66,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
                 Protocol.SnapshotReceiver.Receive((SnapshotOffer)message);
                 return ReceiveStatus.Accepted;
             case MessageKind.TimeoutNow:
-                if (!Protocol.MayLead)
+                if (!Protocol.MayCampaign)
                     return ReceiveStatus.NotForThisRole;
                 Protocol.TransitionTo(Role.Candidate, Protocol.Term.Next, NodeId.None, isLeadershipTransfer: true);
                 return ReceiveStatus.Accepted;
@@ -113,7 +113,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         return TransferStatus.Forwarded;
     }
 
-    public override void Pump()
+    public override void EmitPendingOutput()
     {
         if (Protocol.Leader == NodeId.None)
             return;
@@ -126,14 +126,14 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
                 Proposals = _proposals.TakeUnsent(Protocol.Options.MessageBytesMax),
             });
         }
-        if (!_reads.MustSend)
+        if (!_reads.MustSendReadIndexRequest)
             return;
         _reads.MarkSent();
         Protocol.Send(new ReadIndexRequest
         {
             Header = Protocol.HeaderTo(Protocol.Leader),
             Session = Protocol.Options.Session,
-            Sequence = _reads.Sequence,
+            Sequence = _reads.InFlightRequestSequence,
         });
     }
 
@@ -162,7 +162,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (hasLostEntries && Protocol.Options.Incarnation == 0)
             return ReceiveStatus.IndexPastEnd;
         if (!hasLostEntries)
-            Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.MatchedIndex));
+            Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.PossiblyAcknowledgedIndexMax));
         if (heartbeat.Round > 0)
             Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(heartbeat.From, Protocol.Term, heartbeat.Round));
         if (heartbeat.Quiesce)
@@ -184,7 +184,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     {
         if (response.Session != Protocol.Options.Session)
             return ReceiveStatus.Stale;
-        IReadOnlyList<long> servedRequestIds = _reads.OnResponse(response.Sequence);
+        IReadOnlyList<long> servedRequestIds = _reads.TakeIdsCompletedByResponse(response.Sequence);
         foreach (long requestId in servedRequestIds)
             Protocol.Outbox.Add(new ReadResult(requestId, ReadOutcome.Confirmed, response.Index));
         return servedRequestIds.Count > 0 ? ReceiveStatus.Accepted : ReceiveStatus.Stale;

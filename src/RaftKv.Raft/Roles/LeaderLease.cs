@@ -10,7 +10,7 @@ internal sealed class LeaderLease(Protocol protocol)
     private const int RoundingMarginTicks = 2;
     private const long NeverRenewedTick = long.MinValue / 2;
 
-    private readonly Queue<SentRound> _sentRounds = new();
+    private readonly Queue<SentHeartbeatRound> _sentRounds = new();
     private long _renewedAtTick = NeverRenewedTick;
 
     public bool IsHeld =>
@@ -18,7 +18,7 @@ internal sealed class LeaderLease(Protocol protocol)
 
     public void OnRoundSent(long round)
     {
-        _sentRounds.Enqueue(new SentRound(round, protocol.CurrentTick));
+        _sentRounds.Enqueue(new SentHeartbeatRound(round, protocol.CurrentTick));
         if (_sentRounds.Count > 2 * protocol.Options.ElectionTicks)
             _sentRounds.Dequeue();
     }
@@ -32,9 +32,9 @@ internal sealed class LeaderLease(Protocol protocol)
 
     public void OnRoundConfirmed(long round)
     {
-        while (_sentRounds.TryPeek(out SentRound sentRound) && sentRound.Round <= round)
+        while (_sentRounds.TryPeek(out SentHeartbeatRound sentRound) && sentRound.Round <= round)
             _renewedAtTick = _sentRounds.Dequeue().Tick;
     }
 
-    private readonly record struct SentRound(long Round, long Tick);
+    private readonly record struct SentHeartbeatRound(long Round, long Tick);
 }

@@ -7,13 +7,13 @@ namespace RaftKv.Raft.Roles;
 /// The leader's side of membership changes. It leaves joint configurations and promotes learners automatically. It allows one change at a time,
 /// because overlapping changes could produce quorums that do not intersect (thesis 4.1).
 /// </summary>
-internal sealed class LeaderMembershipManager(Protocol protocol, Replicator replicator)
+internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator replicator)
 {
-    private readonly SortedList<NodeId, CatchUpRound> _catchUpRounds = [];
+    private readonly SortedList<NodeId, LearnerCatchUpRound> _catchUpRounds = [];
     private readonly SortedList<NodeId, long> _incarnationsToReadmit = [];
     private bool _mayRecordIncarnations = protocol.Options.Incarnation != 0;
-    private bool _mayRaiseFormat = protocol.Options.RaisesFormat;
-    private bool _mayAssignIdentity = protocol.Options.GroupIdentity != 0;
+    private bool _mayRaiseLogFormat = protocol.Options.RaisesFormat;
+    private bool _mayAssignGroupIdentity = protocol.Options.GroupIdentity != 0;
 
     /// <summary>Whether the current configuration and an entry of this term are committed, so that the next change may start.</summary>
     private bool CanStartChange => protocol.Configurations.Index <= protocol.CommitIndex && protocol.HasCommittedInTerm;
@@ -35,7 +35,7 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!CanStartChange || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (AddsIncompatibleMember(changes))
+        if (AddsMemberLackingLogFormat(changes))
             return Refuse(ChangeStatus.Refused, ChangeError.FormatNotSpoken);
         Configuration current = protocol.Configuration;
         Configuration next = current;
@@ -56,33 +56,33 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
     }
 
     /// <summary>Raises the format to the newest that every member supports.</summary>
-    public ChangeResult RaiseFormat(bool ignoreNeverSeen = false)
+    public ChangeResult RaiseLogFormat(bool ignoreNeverSeen = false)
     {
         if (!protocol.HasCommittedInTerm)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!CanStartChange || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen) is not { } newerFormat)
+        if (protocol.PeerFormats.FindNewerFormatAllSupport(ignoreNeverSeen) is not { } newerFormat)
             return Refuse(ChangeStatus.Refused, ChangeError.NoNewerFormat);
         ChangeError error = Changer.Raise(protocol.Configuration, newerFormat, out Configuration next);
         Invariant.Check(error == ChangeError.None);
-        return AppendConfiguration(WithIdentity(next) ?? next);
+        return AppendConfiguration(WithGroupIdentityIfDue(next) ?? next);
     }
 
     /// <summary>Handles new reports of supported formats. It wakes a quiesced group only if the format can be raised.</summary>
     public void OnPeerFormatsChanged()
     {
-        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen: true) is null)
+        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.FindNewerFormatAllSupport(ignoreNeverSeen: true) is null)
             return;
-        _mayRaiseFormat = true;
+        _mayRaiseLogFormat = true;
         protocol.Quiescence.RecordActivity();
     }
 
     public void OnConfigurationChanged()
     {
         OnIncarnationReported();
-        _mayRaiseFormat = protocol.Options.RaisesFormat;
-        _mayAssignIdentity = protocol.Options.GroupIdentity != 0;
+        _mayRaiseLogFormat = protocol.Options.RaisesFormat;
+        _mayAssignGroupIdentity = protocol.Options.GroupIdentity != 0;
     }
 
     /// <summary>
@@ -103,28 +103,28 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
 
     public void Tick()
     {
-        foreach (CatchUpRound round in _catchUpRounds.Values)
+        foreach (LearnerCatchUpRound round in _catchUpRounds.Values)
             round.ElapsedTicks++;
     }
 
     /// <summary>Starts the next automatic configuration change, if one is due.</summary>
-    public void Pump()
+    public void StartAutomaticChangeIfDue()
     {
         Configuration configuration = protocol.Configuration;
         if (!configuration.IsJoint && configuration.Joining.IsEmpty && _incarnationsToReadmit.Count == 0 && !_mayRecordIncarnations
-            && !_mayRaiseFormat
-            && !_mayAssignIdentity)
+            && !_mayRaiseLogFormat
+            && !_mayAssignGroupIdentity)
             return;
         if (configuration.IsJoint)
         {
             // A joint configuration that waits for the caller may last indefinitely, so disks are tracked meanwhile. Trace: joint_readmission.
             if (configuration.AutoLeave && CanStartChange)
                 LeaveJoint();
-            else if (CanStartChange && !TryReadmit())
+            else if (CanStartChange && !TryReadmitMemberWithNewDisk())
                 TryRecordIncarnations();
             return;
         }
-        if (!CanStartChange || TryReadmit() || TryRecordIncarnations() || TryRaiseFormat() || TryAssignIdentity())
+        if (!CanStartChange || TryReadmitMemberWithNewDisk() || TryRecordIncarnations() || TryRaiseLogFormat() || TryAssignGroupIdentity())
             return;
         foreach (NodeId joiningMember in configuration.Joining)
         {
@@ -139,7 +139,7 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
 
     // Readmits a member that lost its disk, under its new disk identity. A voter becomes a joining learner, because it may have lost entries that it
     // acknowledged (thesis 3.8). A witness rejoins as a witness.
-    private bool TryReadmit()
+    private bool TryReadmitMemberWithNewDisk()
     {
         while (_incarnationsToReadmit.Count > 0)
         {
@@ -148,8 +148,8 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
             if (protocol.Configuration.Admits(node, incarnation))
                 continue;
             MutableConfiguration draft = new(protocol.Configuration);
-            draft.Readmit(node, incarnation);
-            if (!draft.HasDataVoter)
+            draft.ReadmitWithNewDisk(node, incarnation);
+            if (!draft.HasNonWitnessVoter)
                 continue;
             replicator.ForgetPeer(node);
             AppendConfiguration(draft.ToConfiguration(autoLeave: false));
@@ -183,23 +183,23 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
         return true;
     }
 
-    private bool TryRaiseFormat()
+    private bool TryRaiseLogFormat()
     {
-        bool mayRaiseFormat = _mayRaiseFormat && protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen: true) is not null;
-        _mayRaiseFormat = false;
-        return mayRaiseFormat && RaiseFormat(ignoreNeverSeen: true).Status == ChangeStatus.Appended;
+        bool mayRaiseFormat = _mayRaiseLogFormat && protocol.PeerFormats.FindNewerFormatAllSupport(ignoreNeverSeen: true) is not null;
+        _mayRaiseLogFormat = false;
+        return mayRaiseFormat && RaiseLogFormat(ignoreNeverSeen: true).Status == ChangeStatus.Appended;
     }
 
-    private bool TryAssignIdentity()
+    private bool TryAssignGroupIdentity()
     {
-        Configuration? next = _mayAssignIdentity ? WithIdentity(protocol.Configuration) : null;
-        _mayAssignIdentity = false;
+        Configuration? next = _mayAssignGroupIdentity ? WithGroupIdentityIfDue(protocol.Configuration) : null;
+        _mayAssignGroupIdentity = false;
         return next is not null && AppendConfiguration(next).Status == ChangeStatus.Appended;
     }
 
     // Returns the configuration with the group identity added, or null if that is not due. The disk identity of every member that has participated
     // must be recorded first. A member whose log lacks the group identity can then be recognized by its disk identity.
-    private Configuration? WithIdentity(Configuration configuration)
+    private Configuration? WithGroupIdentityIfDue(Configuration configuration)
     {
         bool needsIdentity = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
             && configuration.Format.Library >= ConfigurationCodec.IdentityFormat
@@ -208,12 +208,12 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
         if (!needsIdentity)
             return null;
         MutableConfiguration draft = new(configuration);
-        draft.SetIdentity(protocol.Options.GroupIdentity, protocol.Configurations.HasMembershipChanged);
+        draft.SetGroupIdentity(protocol.Options.GroupIdentity, protocol.Configurations.HasChangedSinceBootstrap);
         return draft.ToConfiguration(autoLeave: false);
     }
 
     // Whether a change adds a member that is known not to support the active format. It would acknowledge entries that it cannot read.
-    private bool AddsIncompatibleMember(ReadOnlySpan<MemberChange> changes)
+    private bool AddsMemberLackingLogFormat(ReadOnlySpan<MemberChange> changes)
     {
         foreach (MemberChange change in changes)
         {
@@ -232,16 +232,17 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
     {
         if (replicator.FindPeer(joiningMember) is not { } peer || !protocol.PeerFormats.SupportsActiveFormat(joiningMember))
             return false;
-        if (!_catchUpRounds.TryGetValue(joiningMember, out CatchUpRound? round))
+        if (!_catchUpRounds.TryGetValue(joiningMember, out LearnerCatchUpRound? round))
         {
-            _catchUpRounds.Add(joiningMember, new CatchUpRound(protocol.Log.LastIndex));
+            _catchUpRounds.Add(joiningMember, new LearnerCatchUpRound(protocol.Log.LastIndex));
             return false;
         }
         if (peer.MatchIndex < round.TargetIndex)
             return false;
-        if (round.ElapsedTicks <= protocol.Options.ElectionTicks + protocol.FlushAllowanceTicks(protocol.DiskLatency.CompletedWriteTicks))
+        if (round.ElapsedTicks <= protocol.Options.ElectionTicks + protocol.ExtraTimeoutTicksForFlushes(
+            protocol.DiskLatency.CompletedWriteLatencyTicks))
             return true;
-        _catchUpRounds[joiningMember] = new CatchUpRound(protocol.Log.LastIndex);
+        _catchUpRounds[joiningMember] = new LearnerCatchUpRound(protocol.Log.LastIndex);
         return false;
     }
 
@@ -254,7 +255,7 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
 
     private ChangeResult Refuse(ChangeStatus status, ChangeError error) => new(status, error, default, protocol.Self);
 
-    private sealed class CatchUpRound(LogIndex targetIndex)
+    private sealed class LearnerCatchUpRound(LogIndex targetIndex)
     {
         public LogIndex TargetIndex { get; } = targetIndex;
 

@@ -6,12 +6,12 @@ using RaftKv.Raft.Replication;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>The leader, which appends, replicates and commits entries, and confirms reads.</summary>
-internal sealed class LeaderRole : RoleState
+internal sealed class LeaderRole : RaftRoleBase
 {
     // How much faster a successor's disk must be. Equal disks can differ by a factor of two, because a write may wait for the previous flush.
-    private const int SuccessorDiskSpeedFactor = 3;
+    private const int SuccessorDiskSpeedupMin = 3;
 
-    private readonly Replicator _replicator;
+    private readonly LogReplicator _replicator;
     private readonly ReadIndexCoordinator _readCoordinator;
     private readonly LeaderMembershipManager _membership;
     private readonly LeadershipTransfer _leadershipTransfer;
@@ -23,7 +23,7 @@ internal sealed class LeaderRole : RoleState
         : base(protocol)
     {
         _deduplicator = protocol.Deduplicator = new ProposalDeduplicator();
-        _replicator = new Replicator(protocol);
+        _replicator = new LogReplicator(protocol);
         _membership = new LeaderMembershipManager(protocol, _replicator);
         _leadershipTransfer = new LeadershipTransfer(protocol, _replicator);
         _readCoordinator = new ReadIndexCoordinator(protocol, _replicator, _leadershipTransfer);
@@ -33,16 +33,16 @@ internal sealed class LeaderRole : RoleState
 
     public override bool HasRecentLeaderContact => Protocol.Options.CheckQuorum;
 
-    public Replicator Replicator => _replicator;
+    public LogReplicator Replicator => _replicator;
 
-    public bool MayServeByLease => _readCoordinator.MayServeByLease;
+    public bool MayServeLeaseReads => _readCoordinator.MayServeLeaseReads;
 
     public void RevokeLease() => _readCoordinator.RevokeLease();
 
     public override void Enter()
     {
         // Without this, a failover that needs a witness would wait for the former leader a second time.
-        _replicator.FindPeer(Protocol.LostLeader)?.Availability.MarkUnreachable();
+        _replicator.FindPeer(Protocol.LastUnreachableLeader)?.Availability.MarkUnreachable();
 
         // A new leader learns which earlier entries are committed only by committing an entry of its own term (Raft 5.4.2, 8). If the initial
         // configuration is not in the log and this build supports several formats, that entry carries the configuration. Every member then knows the
@@ -56,18 +56,18 @@ internal sealed class LeaderRole : RoleState
     public override void Leave() => _readCoordinator.DropAll();
 
     // Sends a heartbeat round after quiescence. It wakes the peers that quiesced, and shows which peers are still reachable.
-    public override void OnWake()
+    public override void OnWakeFromQuiescence()
     {
         _ticksSinceHeartbeat = 0;
         _ticksSinceQuorumCheck = 0;
         foreach (PeerProgress peer in _replicator.Peers)
-            (peer.LastContactTick, peer.HasResponded) = (Protocol.CurrentTick, false);
+            (peer.LastContactTick, peer.HasRespondedSinceElectionOrWake) = (Protocol.CurrentTick, false);
         _readCoordinator.StartHeartbeatRound();
     }
 
     public override void OnConfigurationChanged()
     {
-        _replicator.SyncPeers();
+        _replicator.SyncPeersWithConfiguration();
         _membership.OnConfigurationChanged();
         _leadershipTransfer.OnConfigurationChanged();
     }
@@ -80,7 +80,7 @@ internal sealed class LeaderRole : RoleState
     {
         _replicator.Tick();
         // Hand over only if a new leader can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
-        int latencyTicksMax = Protocol.DiskLatency.WaitingTicks / SuccessorDiskSpeedFactor;
+        int latencyTicksMax = Protocol.DiskLatency.TicksWithoutWriteProgress / SuccessorDiskSpeedupMin;
         if (Protocol.IsDiskStuck && _replicator.HasQuorumRespondingWithin(latencyTicksMax)
             && _leadershipTransfer.FindBestTarget(latencyTicksMax) is { } successor)
         {
@@ -111,20 +111,20 @@ internal sealed class LeaderRole : RoleState
 
     public override void OnPersisted() => Protocol.CommitTo(_replicator.ComputeCommitIndex());
 
-    public override void Pump()
+    public override void EmitPendingOutput()
     {
-        _readCoordinator.Pump();
+        _readCoordinator.StartRoundForWaitingReads();
         if (!_leadershipTransfer.IsInProgress)
-            _membership.Pump();
-        _replicator.Pump();
-        _leadershipTransfer.Pump();
+            _membership.StartAutomaticChangeIfDue();
+        _replicator.SendPendingAppends();
+        _leadershipTransfer.SendTimeoutNowIfCaughtUp();
         if (_membership.IsLeaderRemoved)
             StepDown(_leadershipTransfer.FindBestTarget(latencyTicksMax: null));
     }
 
     public override ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
     {
-        ProposeStatus status = Admit(proposals);
+        ProposeStatus status = CheckProposalAdmission(proposals);
         if (status != ProposeStatus.Appended)
             return new ProposeResult(status, default, Protocol.Self);
         LogPosition firstPosition = new(Protocol.Term, Protocol.Log.LastIndex.Next);
@@ -143,16 +143,16 @@ internal sealed class LeaderRole : RoleState
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
             : _membership.LeaveJoint();
 
-    public override ChangeResult RaiseFormat() =>
+    public override ChangeResult RaiseLogFormat() =>
         _leadershipTransfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
-            : _membership.RaiseFormat();
+            : _membership.RaiseLogFormat();
 
     public override CampaignStatus CampaignNow() => CampaignStatus.LeadsAlready;
 
     public override TransferStatus TransferLeadership(NodeId target) => _leadershipTransfer.Start(target);
 
-    public override TransferCancelStatus CancelTransfer() => _leadershipTransfer.Cancel();
+    public override TransferCancelStatus CancelLeadershipTransfer() => _leadershipTransfer.Cancel();
 
     public override ReadStatus Read(long requestId) =>
         _readCoordinator.Add(new LeaderReadRequest(Protocol.Self, Protocol.Options.Session, requestId));
@@ -182,7 +182,7 @@ internal sealed class LeaderRole : RoleState
         PeerProgress? peer = _replicator.FindPeer(message.From);
         if (peer is null)
             return ReceiveStatus.UnknownSender;
-        (peer.LastContactTick, peer.HasResponded) = (Protocol.CurrentTick, true);
+        (peer.LastContactTick, peer.HasRespondedSinceElectionOrWake) = (Protocol.CurrentTick, true);
         peer.Availability.OnResponse();
         if (peer.Incarnation != message.Incarnation)
         {
@@ -221,7 +221,7 @@ internal sealed class LeaderRole : RoleState
     {
         if (successor is { } target)
             _leadershipTransfer.Start(target);
-        _leadershipTransfer.Pump();
+        _leadershipTransfer.SendTimeoutNowIfCaughtUp();
         Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 
@@ -247,7 +247,7 @@ internal sealed class LeaderRole : RoleState
         if (response.Round > _readCoordinator.HeartbeatRound)
             return ReceiveStatus.Malformed;
         peer.IsActive = true;
-        peer.AcknowledgedRound = Math.Max(peer.AcknowledgedRound, response.Round);
+        peer.AcknowledgedHeartbeatRound = Math.Max(peer.AcknowledgedHeartbeatRound, response.Round);
         _readCoordinator.CompleteConfirmedReads();
         return ReceiveStatus.Accepted;
     }
@@ -270,7 +270,7 @@ internal sealed class LeaderRole : RoleState
         {
             // Record rejected proposals too. A duplicate must not be appended later, because the proposer may retry under a new ID.
             ReadOnlySpan<Proposal> singleProposal = proposals.Slice(i, 1);
-            ProposeStatus status = Admit(singleProposal);
+            ProposeStatus status = CheckProposalAdmission(singleProposal);
             if (!_deduplicator.TryMarkSeen(request.From, request.Session, singleProposal[0].RequestId))
                 continue;
             LogPosition position = status == ProposeStatus.Appended ? Append(EntryKind.Command, singleProposal[0].Payload) : default;
@@ -287,7 +287,7 @@ internal sealed class LeaderRole : RoleState
         return ReceiveStatus.Accepted;
     }
 
-    private ProposeStatus Admit(ReadOnlySpan<Proposal> proposals)
+    private ProposeStatus CheckProposalAdmission(ReadOnlySpan<Proposal> proposals)
     {
         if (_leadershipTransfer.IsInProgress)
             return ProposeStatus.Transferring;

@@ -7,10 +7,10 @@ namespace RaftKv.Raft.Roles;
 /// A leadership transfer (thesis 3.10). The leader stops accepting proposals, so that the target can catch up, and then tells the target to campaign.
 /// If the transfer takes longer than an election timeout, the leader aborts it. Otherwise a failed target would block writes.
 /// </summary>
-internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicator)
+internal sealed class LeadershipTransfer(Protocol protocol, LogReplicator replicator)
 {
     private NodeId _target;
-    private int _ticksLeft;
+    private int _ticksUntilAbort;
     private bool _isTimeoutNowSent;
 
     public bool IsInProgress => _target != NodeId.None;
@@ -19,7 +19,7 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
     /// Whether this leader has ever told a member to campaign. That election does not wait for an election timeout, so the lease is unsafe for the
     /// rest of the term (thesis 6.4.1).
     /// </summary>
-    public bool MayBeDeposed { get; private set; }
+    public bool HasEverSentTimeoutNow { get; private set; }
 
     public TransferStatus Start(NodeId target)
     {
@@ -30,8 +30,10 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
         if (target == _target)
             return TransferStatus.Started;
         // Allow time for the target to flush its log and its vote. Writes wait meanwhile, so allow no more than this leader's own flush latency.
-        int flushTicks = Math.Min(protocol.DiskLatency.CompletedWriteTicks, replicator.FindPeer(target)?.Latency.CompletedWriteTicks ?? 0);
-        (_target, _ticksLeft, _isTimeoutNowSent) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowanceTicks(flushTicks), false);
+        int flushTicks = Math.Min(
+            protocol.DiskLatency.CompletedWriteLatencyTicks, replicator.FindPeer(target)?.AckLatency.CompletedWriteLatencyTicks ?? 0);
+        (_target, _ticksUntilAbort, _isTimeoutNowSent) =
+            (target, protocol.Options.ElectionTicks + protocol.ExtraTimeoutTicksForFlushes(flushTicks), false);
         return TransferStatus.Started;
     }
 
@@ -51,7 +53,7 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
         PeerProgress? bestPeer = null;
         foreach (PeerProgress peer in replicator.Peers)
         {
-            bool isEligible = latencyTicksMax is { } ticks ? Replicator.RespondsWithin(peer, ticks) : peer.IsActive;
+            bool isEligible = latencyTicksMax is { } ticks ? LogReplicator.RespondsWithin(peer, ticks) : peer.IsActive;
             if (MayLead(peer.Id) && isEligible && (bestPeer is null || peer.MatchIndex > bestPeer.MatchIndex))
                 bestPeer = peer;
         }
@@ -60,7 +62,7 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
 
     public void Tick()
     {
-        if (IsInProgress && --_ticksLeft <= 0)
+        if (IsInProgress && --_ticksUntilAbort <= 0)
             Abort();
     }
 
@@ -70,14 +72,14 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
             Abort();
     }
 
-    public void Pump()
+    public void SendTimeoutNowIfCaughtUp()
     {
         if (!IsInProgress || _isTimeoutNowSent || replicator.FindPeer(_target) is not { } peer)
             return;
         if (peer.MatchIndex != protocol.Log.LastIndex)
             return;
         _isTimeoutNowSent = true;
-        MayBeDeposed = true;
+        HasEverSentTimeoutNow = true;
         protocol.Send(new TimeoutNow
         {
             Header = protocol.HeaderTo(_target),

@@ -44,11 +44,12 @@ internal sealed class MessageDispatcher(Protocol protocol)
 
     private ReceiveStatus Dispatch(Message message)
     {
-        if (CountsAsActivity(message))
+        if (PreventsQuiescence(message))
             protocol.Quiescence.RecordActivity();
-        if (message.From == protocol.LostLeader)
-            protocol.LostLeader = NodeId.None;
-        if (NeedsAdmittedSender(message.Kind) && !protocol.Configuration.Admits(message.From, message.Incarnation) && !IsFromNewerLog(message))
+        if (message.From == protocol.LastUnreachableLeader)
+            protocol.LastUnreachableLeader = NodeId.None;
+        if (IsIgnoredIfSenderLostDisk(message.Kind) && !protocol.Configuration.Admits(message.From, message.Incarnation)
+            && !IsCandidateLogAhead(message))
         {
             protocol.Role.OnDiskLost(message.From, message.Incarnation);
             return ReceiveStatus.Amnesiac;
@@ -65,7 +66,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
                 break;
         }
         if (message.Term < protocol.Term)
-            return RespondToStale(message);
+            return RespondToStaleTerm(message);
         if (message.Term > protocol.Term)
         {
             bool isFromLeader = message.Kind is MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer;
@@ -76,7 +77,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
 
     // Whether a message counts as activity for quiescence. Heartbeats and their responses do not, because an idle group sends them too. A quiesced
     // member does wake on a heartbeat, but not on a late response to an earlier round.
-    private bool CountsAsActivity(Message message) => message switch
+    private bool PreventsQuiescence(Message message) => message switch
     {
         Heartbeat => protocol.Quiescence.IsQuiesced,
         HeartbeatResponse response => protocol.Quiescence.IsQuiesced && response.Round == 0,
@@ -86,13 +87,13 @@ internal sealed class MessageDispatcher(Protocol protocol)
     // Whether a kind of message is ignored if its sender lost its disk. Raft assumes that votes and acknowledgements survive a restart (thesis 3.8),
     // so such a member must not vote, campaign or acknowledge. A leader's messages are still accepted: the group elected it, and may have readmitted
     // it in entries that this member lacks.
-    private static bool NeedsAdmittedSender(MessageKind kind) => kind
+    private static bool IsIgnoredIfSenderLostDisk(MessageKind kind) => kind
         is MessageKind.PreVoteRequest or MessageKind.VoteRequest or MessageKind.PreVoteResponse or MessageKind.VoteResponse
         or MessageKind.AppendResponse or MessageKind.AppendRejection or MessageKind.HeartbeatResponse or MessageKind.SnapshotReport;
 
     // Whether a candidate's log is ahead of this member's. That log has the record of the candidate's former disk too, and the candidate campaigns
-    // only if a later entry readmits it (Protocol.IsUnadmitted). It may be the only member that can win. Trace: readmitted_candidate.
-    private bool IsFromNewerLog(Message message) => message switch
+    // only if a later entry readmits it (Protocol.IsAwaitingAdmission). It may be the only member that can win. Trace: readmitted_candidate.
+    private bool IsCandidateLogAhead(Message message) => message switch
     {
         PreVoteRequest request => request.Last > protocol.Log.Last,
         VoteRequest request => request.Last > protocol.Log.Last,
@@ -113,7 +114,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
     /// Responds to a message from an earlier term, so that a deposed leader learns the new term (Raft 5.1). Without the response, it could act as the
     /// leader indefinitely if no member sent it a vote request.
     /// </summary>
-    private ReceiveStatus RespondToStale(Message message)
+    private ReceiveStatus RespondToStaleTerm(Message message)
     {
         if (message.Kind is MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer)
             protocol.Send(protocol.MessagePool.RentHeartbeatResponse(message.From, protocol.Term, round: 0));

@@ -13,15 +13,15 @@ internal sealed class Protocol
     private readonly Term _restoredTerm;
 
     // The last index that has been found, since startup, to match the log of this term's leader.
-    private LogIndex _matchedIndex;
+    private LogIndex _lastIndexMatchingLeader;
     private long _readSequence;
     private long _lastLeaderContactTick;
     private long _refusedShorterLogAtTick = long.MinValue / 2;
     private WriteLatencyEstimator _diskLatency;
 
     // Whether there was room for new entries at any time since the last tick.
-    private bool _hadCapacity = true;
-    private int _jitterTicks;
+    private bool _hadWriteCapacitySinceTick = true;
+    private int _electionJitterTicks;
 
     public Protocol(RaftOptions options, RaftRestore restored, SplittableRandom random)
     {
@@ -31,21 +31,21 @@ internal sealed class Protocol
         _random = random;
         Log = new RaftLog(restored);
         Configurations = new ConfigurationHistory(restored);
-        ApplyWindow = new ApplyWindow(LogIndex.Max(restored.Applied, restored.Base.Index), options.ApplyBytesMax);
+        ApplyFlow = new ApplyFlowController(LogIndex.Max(restored.Applied, restored.Base.Index), options.ApplyBytesMax);
         Term = _restoredTerm = restored.HardState.Term;
         VotedFor = restored.HardState.VotedFor;
-        CommitIndex = LogIndex.Max(LogIndex.Min(restored.HardState.Commit, restored.Last), ApplyWindow.AppliedIndex);
+        CommitIndex = LogIndex.Max(LogIndex.Min(restored.HardState.Commit, restored.Last), ApplyFlow.AppliedIndex);
         Invariant.Check(CommitIndex <= restored.Last && Log.Last.Term <= Term);
         Log.OnCommitted(CommitIndex);
         Limits = options.EntryLimits;
-        Log.SetWindowTarget(Limits.WindowBytes);
+        Log.SetInMemoryTargetBytes(Limits.WindowBytes);
         _hardState = new HardStateTracker(restored.HardState);
         SnapshotReceiver = new SnapshotReceiver(this);
         Quiescence = new QuiescenceTracker(this);
-        EarlyElection = new EarlyElection(this);
-        PeerFormats = new PeerFormatTracker(this);
+        EarlyElection = new LeaderCrashElectionTracker(this);
+        PeerFormats = new PeerLogFormatTracker(this);
         Role = new FollowerRole(this);
-        RandomizeTimeout();
+        RandomizeElectionTimeout();
     }
 
     public RaftOptions Options { get; }
@@ -57,7 +57,7 @@ internal sealed class Protocol
 
     public ConfigurationHistory Configurations { get; }
 
-    public ApplyWindow ApplyWindow { get; }
+    public ApplyFlowController ApplyFlow { get; }
 
     public MessagePool MessagePool { get; }
 
@@ -67,11 +67,11 @@ internal sealed class Protocol
 
     public QuiescenceTracker Quiescence { get; }
 
-    public EarlyElection EarlyElection { get; }
+    public LeaderCrashElectionTracker EarlyElection { get; }
 
-    public PeerFormatTracker PeerFormats { get; }
+    public PeerLogFormatTracker PeerFormats { get; }
 
-    public RoleState Role { get; private set; }
+    public RaftRoleBase Role { get; private set; }
 
     public Term Term { get; private set; }
 
@@ -80,7 +80,7 @@ internal sealed class Protocol
     public NodeId Leader { get; private set; }
 
     /// <summary>The last leader that timed out or whose process was gone, unless it has sent a message since.</summary>
-    public NodeId LostLeader { get; set; }
+    public NodeId LastUnreachableLeader { get; set; }
 
     public LogIndex CommitIndex { get; private set; }
 
@@ -97,13 +97,13 @@ internal sealed class Protocol
     /// message, even across term and role changes. It also applies after startup, because the promise is not persisted. An earlier vote could elect a
     /// new leader while the old leader still serves reads.
     /// </summary>
-    public bool WithholdsVotes => Options.LeaseReads && CurrentTick - _lastLeaderContactTick < Options.ElectionTicks;
+    public bool MustRefuseVotesForLease => Options.LeaseReads && CurrentTick - _lastLeaderContactTick < Options.ElectionTicks;
 
     /// <summary>
     /// Whether the disk has completed no pending write for an election timeout. Time without room for new entries counts too: if other groups have
     /// filled a stalled disk's queue, this group has no pending write but still needs another leader.
     /// </summary>
-    public bool IsDiskStuck => _diskLatency.WaitingTicks >= Options.ElectionTicks;
+    public bool IsDiskStuck => _diskLatency.TicksWithoutWriteProgress >= Options.ElectionTicks;
 
     /// <summary>How fast this member's disk is.</summary>
     public WriteLatencyEstimator DiskLatency => _diskLatency;
@@ -112,14 +112,14 @@ internal sealed class Protocol
     /// The time to allow, in addition to a timeout, for a step that waits for up to three flushes in a row. It is capped, because the last flush may
     /// have been a stall that has ended.
     /// </summary>
-    public int FlushAllowanceTicks(int flushTicks) => (int)Math.Min(3L * flushTicks, 20L * Options.ElectionTicks);
+    public int ExtraTimeoutTicksForFlushes(int flushTicks) => (int)Math.Min(3L * flushTicks, 20L * Options.ElectionTicks);
 
     /// <summary>
     /// The randomized election timeout (Raft 5.2). With n = ElectionTicks, it is in [n, 1.5 n) while a leader is known, for fast failover. Otherwise
     /// it is in [n, 2 n), so that split votes resolve.
     /// </summary>
     public int ElectionTimeoutTicks =>
-        Options.ElectionTicks + (Leader == NodeId.None ? _jitterTicks : _jitterTicks / 2) + Options.ElectionDelayTicks;
+        Options.ElectionTicks + (Leader == NodeId.None ? _electionJitterTicks : _electionJitterTicks / 2) + Options.ElectionDelayTicks;
 
     public NodeId Self => Options.Self;
 
@@ -130,7 +130,7 @@ internal sealed class Protocol
 
     /// <summary>Whether the whole log is durable, committed and applied on this member.</summary>
     public bool IsFullyApplied =>
-        ApplyWindow.AppliedIndex == Log.LastIndex && Log.DurableIndex == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsInProgress;
+        ApplyFlow.AppliedIndex == Log.LastIndex && Log.DurableIndex == Log.LastIndex && !IsWritingToDisk && !SnapshotReceiver.IsInProgress;
 
     /// <summary>
     /// Whether this member may campaign. Two kinds of non-voter may campaign too, because otherwise no member might be able to win. The first is a
@@ -138,14 +138,15 @@ internal sealed class Protocol
     /// that does not know of its promotion, but has a more up-to-date log than the candidates that need its vote. Traces: demoted_leader_returns,
     /// learner_is_needed.
     /// </summary>
-    public bool MayLead => (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || IsNeededAsCandidate)
-        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsUnadmitted && Log.LastIndex >= RequiredLogIndex;
+    public bool MayCampaign =>
+        (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || HasRecentlyRefusedShorterLog)
+        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsAwaitingAdmission && Log.LastIndex >= CandidateLastIndexMin;
 
     /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
-    public LogIndex RequiredLogIndex { get; private set; }
+    public LogIndex CandidateLastIndexMin { get; private set; }
 
     // Whether this member recently refused a candidate whose log is behind. Such a candidate retries within two election timeouts.
-    private bool IsNeededAsCandidate => CurrentTick - _refusedShorterLogAtTick <= 2 * Options.ElectionTicks;
+    private bool HasRecentlyRefusedShorterLog => CurrentTick - _refusedShorterLogAtTick <= 2 * Options.ElectionTicks;
 
     /// <summary>
     /// Whether this member has no configuration yet, or its configuration records a different disk identity for it. It must then neither vote nor
@@ -153,7 +154,7 @@ internal sealed class Protocol
     /// recorded identity would count its vote, and a partly replicated log may list it as the only voter. A normally promoted voter already has the
     /// log, so it is not affected. Tests: trace stranger, scenario alone_by_an_old_state.
     /// </summary>
-    public bool IsUnadmitted => Options.Incarnation != 0
+    public bool IsAwaitingAdmission => Options.Incarnation != 0
         && (Configuration.Voters.IsEmpty || !Configuration.Admits(Self, Options.Incarnation));
 
     /// <summary>Whether the current term and vote are durable.</summary>
@@ -164,7 +165,7 @@ internal sealed class Protocol
 
     public bool HasUnwrittenState => Log.HasUnwrittenEntries || _hardState.MustWrite(Term, VotedFor);
 
-    public bool IsWriting => Log.IsWriting || _hardState.IsWriting;
+    public bool IsWritingToDisk => Log.IsWriting || _hardState.IsWriting;
 
     public void OnLeaderContact()
     {
@@ -175,10 +176,10 @@ internal sealed class Protocol
     /// <summary>Records that a candidate counted on this member as a voter, but was refused because its log is behind.</summary>
     public void OnRefusedShorterLog() => _refusedShorterLogAtTick = CurrentTick;
 
-    /// <summary>Sets <see cref="RequiredLogIndex"/>, and ends this member's campaign if its log is shorter.</summary>
+    /// <summary>Sets <see cref="CandidateLastIndexMin"/>, and ends this member's campaign if its log is shorter.</summary>
     public void RequireLogThrough(LogIndex index)
     {
-        RequiredLogIndex = index;
+        CandidateLastIndexMin = index;
         if (Role is CampaignRole && Log.LastIndex < index)
             TransitionTo(Raft.Role.Follower, Term, NodeId.None);
     }
@@ -198,10 +199,10 @@ internal sealed class Protocol
         Role.Leave();
         if (term > Term)
         {
-            (Term, VotedFor, _matchedIndex, Deduplicator) = (term, NodeId.None, LogIndex.Zero, null);
+            (Term, VotedFor, _lastIndexMatchingLeader, Deduplicator) = (term, NodeId.None, LogIndex.Zero, null);
             EarlyElection.End();
         }
-        RandomizeTimeout();
+        RandomizeElectionTimeout();
         Role = nextRole switch
         {
             Raft.Role.Follower => new FollowerRole(this),
@@ -259,7 +260,7 @@ internal sealed class Protocol
         if (index <= CommitIndex)
             return;
         // Persist the commit index once the group identity is committed, so that the next start knows its cluster without contacting a peer.
-        if (CommitIndex < Configurations.IdentityEntryIndex && index >= Configurations.IdentityEntryIndex)
+        if (CommitIndex < Configurations.FirstIndexWithGroupIdentity && index >= Configurations.FirstIndexWithGroupIdentity)
             _hardState.ForceCommitWrite();
         CommitIndex = index;
         Log.OnCommitted(CommitIndex);
@@ -268,30 +269,30 @@ internal sealed class Protocol
     /// <summary>Sets the memory limits. Returns true if the new limits release entries that were waiting to be applied.</summary>
     public bool SetLimits(in EntryLimits limits)
     {
-        bool wasThrottled = ApplyWindow.IsThrottled(Log, CommitIndex);
+        bool wasThrottled = ApplyFlow.IsThrottled(Log, CommitIndex);
         Limits = limits;
-        ApplyWindow.BytesMax = limits.ApplyBytes;
-        Log.SetWindowTarget(limits.WindowBytes);
-        _hadCapacity |= !IsWriteBacklogFull;
-        ShrinkWindow();
-        return wasThrottled && !ApplyWindow.IsThrottled(Log, CommitIndex);
+        ApplyFlow.OutstandingBytesMax = limits.ApplyBytes;
+        Log.SetInMemoryTargetBytes(limits.WindowBytes);
+        _hadWriteCapacitySinceTick |= !IsWriteBacklogFull;
+        EvictEntriesFromMemory();
+        return wasThrottled && !ApplyFlow.IsThrottled(Log, CommitIndex);
     }
 
     /// <summary>Records that the log matches the current leader's log up to an index.</summary>
-    public void RecordMatch(LogIndex index) => _matchedIndex = LogIndex.Max(_matchedIndex, index);
+    public void RecordMatchWithLeader(LogIndex index) => _lastIndexMatchingLeader = LogIndex.Max(_lastIndexMatchingLeader, index);
 
     /// <summary>
     /// The highest index that this member can have acknowledged to the current leader with its current disk. A heartbeat must not commit beyond it,
     /// because the leader may still rely on acknowledgements from a lost disk. If the term began after startup, only matches seen since then count.
     /// Trace: heartbeat_to_a_new_disk.
     /// </summary>
-    public LogIndex MatchedIndex => Term == _restoredTerm ? Log.LastIndex : _matchedIndex;
+    public LogIndex PossiblyAcknowledgedIndexMax => Term == _restoredTerm ? Log.LastIndex : _lastIndexMatchingLeader;
 
     /// <summary>
     /// Whether this member may have appended a forwarded proposal while it was the leader of this term. A duplicate of the request can arrive after
     /// it has stepped down.
     /// </summary>
-    public bool MayHaveAppended(NodeId origin, long sessionId, long requestId) =>
+    public bool MayHaveAppendedProposal(NodeId origin, long sessionId, long requestId) =>
         Deduplicator is { } deduplicator && deduplicator.MayHaveSeen(origin, sessionId, requestId);
 
     /// <summary>Creates the header for a message from this member. The term defaults to the current term.</summary>
@@ -311,18 +312,18 @@ internal sealed class Protocol
     /// </summary>
     public void SendAfterPersist(Message message) => Outbox.SendAfterPersist(message);
 
-    public bool HasApplyBatch => ApplyWindow.HasBatch(Log, CommitIndex);
+    public bool HasApplyBatch => ApplyFlow.HasBatch(Log, CommitIndex);
 
     /// <summary>Adds the data to persist and the entries to apply to a Ready.</summary>
     public void FillReady(Ready ready)
     {
         if (HasUnwrittenState)
             ready.SetPersistBatch(Log, _hardState.TakeIfChanged(ready.Number, new HardState(Term, VotedFor, CommitIndex)));
-        else if (!IsWriting)
-            ready.SendDeferredMessagesNow();
+        else if (!IsWritingToDisk)
+            ready.MoveAfterPersistToSendNow();
         if (HasApplyBatch)
-            ready.SetEntriesToApply(ApplyWindow.TakeBatch(Log, CommitIndex));
-        ShrinkWindow();
+            ready.SetEntriesToApply(ApplyFlow.TakeBatch(Log, CommitIndex));
+        EvictEntriesFromMemory();
     }
 
     public void Tick()
@@ -332,16 +333,16 @@ internal sealed class Protocol
         if (Quiescence.IsQuiesced)
             return;
         Quiescence.Tick();
-        _diskLatency.Tick(isWaiting: IsWriting || !_hadCapacity);
-        _hadCapacity = !IsWriteBacklogFull;
-        ApplyWindow.Tick();
+        _diskLatency.Tick(isWaiting: IsWritingToDisk || !_hadWriteCapacitySinceTick);
+        _hadWriteCapacitySinceTick = !IsWriteBacklogFull;
+        ApplyFlow.Tick();
         Role.Tick();
     }
 
     public void Pump()
     {
-        Role.Pump();
-        if (ApplyWindow.NextRangeToRead(Log, CommitIndex) is { } range)
+        Role.EmitPendingOutput();
+        if (ApplyFlow.NextRangeToRead(Log, CommitIndex) is { } range)
             Outbox.Add(range);
     }
 
@@ -349,13 +350,13 @@ internal sealed class Protocol
     {
         if (!IsStillInLog(range, entries.Span))
             return;
-        ApplyWindow.OnEntriesRead(range, entries);
+        ApplyFlow.OnEntriesRead(range, entries);
         Role.OnLogRead(range, entries);
     }
 
     public void CompactTo(LogPosition newBase)
     {
-        Invariant.Check(newBase.Index <= ApplyWindow.AppliedIndex);
+        Invariant.Check(newBase.Index <= ApplyFlow.AppliedIndex);
         if (newBase.Index <= Log.Base.Index)
             return;
         Configurations.CompactTo(newBase.Index);
@@ -383,7 +384,7 @@ internal sealed class Protocol
             if (Log.DurableIndex >= position.Index)
                 Log.CompactTo(position);
             else
-                Log.RewriteAfter(position);
+                Log.MarkUnwrittenAfter(position);
         }
         else
         {
@@ -393,7 +394,7 @@ internal sealed class Protocol
         }
         CommitIndex = position.Index;
         Log.OnCommitted(CommitIndex);
-        ApplyWindow.ResetTo(position.Index);
+        ApplyFlow.ResetTo(position.Index);
         SnapshotReceiver.OnInstalled(position);
     }
 
@@ -408,11 +409,11 @@ internal sealed class Protocol
         bool isVoteWritten = _hardState.OnPersisted(readyNumber);
         if (!hasLogAdvanced && !isVoteWritten)
             return false;
-        ShrinkWindow();
-        (RoleState role, LogIndex commitIndex) = (Role, CommitIndex);
+        EvictEntriesFromMemory();
+        (RaftRoleBase role, LogIndex commitIndex) = (Role, CommitIndex);
         Role.OnPersisted();
         return isVoteWritten || role != Role || commitIndex != CommitIndex || Configuration.Witnesses.Length > 0
-            || !Log.IsInMemory(ApplyWindow.HandedOutIndex.Next);
+            || !Log.IsInMemory(ApplyFlow.LastIndexSentToApply.Next);
     }
 
     private static bool IsLegalTransition(Role from, Role to) => (from, to) switch
@@ -436,13 +437,13 @@ internal sealed class Protocol
 
     // Evicts entries from memory. Entries handed out for applying are kept, up to the window size, for slightly lagging followers. Entries that wait
     // to be committed or applied have a higher limit, because they would soon have to be read back.
-    private void ShrinkWindow()
+    private void EvictEntriesFromMemory()
     {
-        Log.ShrinkWindow(Limits.WindowBytes, ApplyWindow.HandedOutIndex);
-        Log.ShrinkWindow(Limits.WindowBytes + Limits.ApplyBytes, Log.DurableIndex);
+        Log.EvictDurableEntries(Limits.WindowBytes, ApplyFlow.LastIndexSentToApply);
+        Log.EvictDurableEntries(Limits.WindowBytes + Limits.ApplyBytes, Log.DurableIndex);
     }
 
-    private void RandomizeTimeout() => _jitterTicks = _random.Range(0, Options.ElectionTicks);
+    private void RandomizeElectionTimeout() => _electionJitterTicks = _random.Range(0, Options.ElectionTicks);
 
     private void OnConfigurationChanged()
     {

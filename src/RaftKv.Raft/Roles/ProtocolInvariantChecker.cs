@@ -12,7 +12,7 @@ internal sealed class ProtocolInvariantChecker(Protocol protocol)
         _logChecker.Run(protocol.Log, protocol.CommitIndex);
         Invariant.Check(protocol.CommitIndex <= protocol.Log.LastIndex && protocol.Log.Last.Term <= protocol.Term);
         protocol.Configurations.CheckInvariants(protocol.Log);
-        protocol.ApplyWindow.CheckInvariants(protocol.Log, protocol.CommitIndex);
+        protocol.ApplyFlow.CheckInvariants(protocol.Log, protocol.CommitIndex);
         (protocol.Role as LeaderRole)?.Replicator.CheckInvariants();
     }
 }

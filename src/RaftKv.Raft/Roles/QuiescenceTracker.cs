@@ -22,7 +22,7 @@ internal sealed class QuiescenceTracker(Protocol protocol)
         if (!IsQuiesced)
             return;
         SetQuiesced(isQuiesced: false);
-        protocol.Role.OnWake();
+        protocol.Role.OnWakeFromQuiescence();
     }
 
     private void SetQuiesced(bool isQuiesced)

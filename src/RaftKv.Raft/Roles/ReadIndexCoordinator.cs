@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Roles;
 /// Confirms leadership for reads (thesis 6.4). If a quorum echoes a heartbeat round, no newer leader existed when the round started. Without this
 /// check, a deposed leader could serve stale reads.
 /// </summary>
-internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replicator, LeadershipTransfer transfer)
+internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator replicator, LeadershipTransfer transfer)
 {
     private readonly LeaderLease _lease = new(protocol);
     private readonly LeaderReadQueue _reads = new();
@@ -19,7 +19,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
     {
         if (_reads.Count >= protocol.Options.PendingReadsMax)
             return ReadStatus.Busy;
-        if (MayServeByLease)
+        if (MayServeLeaseReads)
             Respond(read, protocol.CommitIndex);
         else
             _reads.Add(read);
@@ -30,9 +30,9 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
     /// Starts a round for the waiting reads, once an entry of this term is committed. Before that, the commit index may miss writes that earlier
     /// leaders acknowledged (Raft 8).
     /// </summary>
-    public void Pump()
+    public void StartRoundForWaitingReads()
     {
-        if (!_reads.CanStartRound || !protocol.HasCommittedInTerm)
+        if (!_reads.CanStartHeartbeatRound || !protocol.HasCommittedInTerm)
             return;
         _reads.StartRound(HeartbeatRound + 1, protocol.CommitIndex);
         StartHeartbeatRound();
@@ -53,7 +53,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
     {
         if (_reads.Count == 0 && !protocol.Options.LeaseReads)
             return;
-        long confirmedRound = replicator.ConfirmedRound(HeartbeatRound);
+        long confirmedRound = replicator.QuorumConfirmedHeartbeatRound(HeartbeatRound);
         if (protocol.Options.LeaseReads)
             _lease.OnRoundConfirmed(confirmedRound);
         (List<LeaderReadRequest> confirmedReads, LogIndex index) = _reads.TakeConfirmed(confirmedRound);
@@ -74,10 +74,10 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replica
 
     public void RevokeLease() => _lease.Revoke();
 
-    public bool MayServeByLease =>
+    public bool MayServeLeaseReads =>
         protocol.Options is { LeaseReads: true, CheckQuorum: true }
         && protocol.HasCommittedInTerm
-        && !transfer.MayBeDeposed
+        && !transfer.HasEverSentTimeoutNow
         && _lease.IsHeld;
 
     private void Respond(LeaderReadRequest read, LogIndex index)

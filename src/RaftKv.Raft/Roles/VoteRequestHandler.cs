@@ -11,13 +11,13 @@ internal static class VoteRequestHandler
     public static ReceiveStatus Receive(Protocol protocol, PreVoteRequest request)
     {
         bool isNewTerm = request.Term > protocol.Term;
-        if (isNewTerm && MustProtectLeader(protocol, request))
+        if (isNewTerm && MustIgnoreToProtectLeader(protocol, request))
             return ReceiveStatus.LeaderInContact;
         // Ignore the request while a vote is being flushed. The response would be sent with that vote, and help to depose the newly elected leader.
         if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
             return ReceiveStatus.NotForThisRole;
-        bool isCandidatePreferred = protocol.EarlyElection.YieldsTo(request);
-        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsUnadmitted && isCandidatePreferred;
+        bool isCandidatePreferred = protocol.EarlyElection.ShouldYieldToCandidate(request);
+        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsAwaitingAdmission && isCandidatePreferred;
         protocol.Send(new PreVoteResponse
         {
             Header = protocol.HeaderTo(request.From, granted ? request.Term : protocol.Term),
@@ -33,18 +33,18 @@ internal static class VoteRequestHandler
             Respond(protocol, request, granted: false);
             return ReceiveStatus.Stale;
         }
-        if (!request.Transfer && MustProtectLeader(protocol, request))
+        if (!request.Transfer && MustIgnoreToProtectLeader(protocol, request))
             return ReceiveStatus.LeaderInContact;
         if (request.Term > protocol.Term)
             protocol.TransitionTo(Role.Follower, request.Term, NodeId.None);
         bool canVote = protocol.VotedFor == request.From || (protocol.VotedFor == NodeId.None && protocol.Leader == NodeId.None);
-        bool granted = IsUpToDate(protocol, request.Last) && canVote && !protocol.IsUnadmitted;
+        bool granted = IsUpToDate(protocol, request.Last) && canVote && !protocol.IsAwaitingAdmission;
         if (granted)
         {
             protocol.VoteFor(request.From);
             (protocol.Role as FollowerRole)?.ResetElectionTimer();
         }
-        (protocol.Role as CandidateRole)?.RecordRival(new CandidateRank(request.From, request.Last));
+        (protocol.Role as CandidateRole)?.RecordRivalCandidate(new CandidateRank(request.From, request.Last));
         Respond(protocol, request, granted);
         return ReceiveStatus.Accepted;
     }
@@ -54,18 +54,18 @@ internal static class VoteRequestHandler
     /// blocks the current term (thesis 6.4.1), because this member may have restarted in a term in which it has not voted. A vote that was already
     /// granted may be repeated. Trace: lease_restart.
     /// </summary>
-    private static bool MustProtectLeader(Protocol protocol, Message request)
+    private static bool MustIgnoreToProtectLeader(Protocol protocol, Message request)
     {
         bool isNewTerm = request.Term > protocol.Term;
         bool isRepeatedVote = !isNewTerm && protocol.VotedFor == request.From;
-        return !isRepeatedVote && (protocol.WithholdsVotes || (isNewTerm && protocol.Role.HasRecentLeaderContact));
+        return !isRepeatedVote && (protocol.MustRefuseVotesForLease || (isNewTerm && protocol.Role.HasRecentLeaderContact));
     }
 
     // Whether a candidate's log is at least as up to date as this member's (Raft 5.4.1). Otherwise a new leader could lack committed entries. A
     // refusal is recorded, because it can mean that this member must campaign itself (see <see cref="Protocol.MayLead"/>).
     private static bool IsUpToDate(Protocol protocol, LogPosition candidateLastPosition)
     {
-        if (candidateLastPosition.Index < protocol.RequiredLogIndex)
+        if (candidateLastPosition.Index < protocol.CandidateLastIndexMin)
             return false;
         if (candidateLastPosition >= protocol.Log.Last)
             return true;

@@ -14,7 +14,7 @@ namespace RaftKv.Storage.Disk;
 /// </remarks>
 internal sealed class DirectoryLock : IDisposable
 {
-    private const string FileName = DataDirectoryNames.Lock;
+    private const string FileName = DataDirectoryNames.LockFile;
 
     // How long to retry on Windows, where a virus scanner that reads the file briefly looks like a holder of the lock.
     private static readonly TimeSpan VirusScannerWaitMax = TimeSpan.FromSeconds(1);

@@ -14,15 +14,15 @@ internal static partial class DiskFlusher
     private const int ErrnoInvalidArgument = 22;
     private const int ErrnoInappropriateIoctl = 25;
     private const int ErrnoNotSupportedDarwin = 45;
-    private const int FullSyncDarwin = 51;
+    private const int FcntlFullFsyncDarwin = 51;
     private const int CloseOnExecLinux = 0x80000;
     private const int CloseOnExecDarwin = 0x1000000;
 
     /// <summary>Flushes a file's data, and at least the metadata that is needed to read it.</summary>
-    public static int FlushFile(SafeFileHandle file) => OperatingSystem.IsLinux() ? RetryOnInterrupt(FDataSync, file) : FlushFully(file);
+    public static int FlushFile(SafeFileHandle file) => OperatingSystem.IsLinux() ? RetryOnInterrupt(FDataSync, file) : FlushDataAndMetadata(file);
 
     /// <summary>Flushes a directory's entries. Not available on Windows.</summary>
-    public static int FlushDirectory(SafeFileHandle directory) => FlushFully(directory);
+    public static int FlushDirectory(SafeFileHandle directory) => FlushDataAndMetadata(directory);
 
     /// <summary>
     /// Flushes a directory by path. It succeeds without a flush on Windows, which journals names, and on network file systems that lack the call.
@@ -51,13 +51,13 @@ internal static partial class DiskFlusher
         return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
     }
 
-    private static int FlushFully(SafeFileHandle file)
+    private static int FlushDataAndMetadata(SafeFileHandle file)
     {
         if (OperatingSystem.IsWindows())
             return FlushFileBuffers(file) != 0 ? 0 : Marshal.GetHRForLastWin32Error();
         // On macOS, fsync does not flush the device's cache. So use fsync only if the file system does not support F_FULLFSYNC.
         if (OperatingSystem.IsMacOS()
-            && RetryOnInterrupt(static handle => Control(handle, FullSyncDarwin), file) is not (ErrnoInvalidArgument or ErrnoInappropriateIoctl
+            && RetryOnInterrupt(static handle => Control(handle, FcntlFullFsyncDarwin), file) is not (ErrnoInvalidArgument or ErrnoInappropriateIoctl
                 or ErrnoNotSupportedDarwin) and var error)
             return error;
         return RetryOnInterrupt(FSync, file);

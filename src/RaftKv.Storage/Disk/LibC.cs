@@ -44,7 +44,7 @@ internal static partial class LibC
 
     /// <summary>Returns the process's file size limit (<c>ulimit -f</c>), in bytes.</summary>
     /// <remarks>A process that exceeds the limit is killed by a signal.</remarks>
-    public static long FileBytesMax()
+    public static long GetProcessFileSizeLimit()
     {
         ResourceLimit limit = default;
         if (GetLimit(RlimitFileSize, ref limit) != 0)
@@ -53,12 +53,12 @@ internal static partial class LibC
     }
 
     /// <summary>Starts writeback of a range to the device. Linux only. Returns zero or the error number.</summary>
-    public static int BeginWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, SyncRangeWrite);
+    public static int BeginWriteBack(SafeFileHandle file, long offset, long length) => CallSyncFileRange(file, offset, length, SyncRangeWrite);
 
     /// <summary>Waits for a range's writeback to complete. Linux only. Returns zero or the error number.</summary>
-    public static int AwaitWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, SyncRangeWaitBefore);
+    public static int AwaitWriteBack(SafeFileHandle file, long offset, long length) => CallSyncFileRange(file, offset, length, SyncRangeWaitBefore);
 
-    private static int WriteBack(SafeFileHandle file, long offset, long length, int flags)
+    private static int CallSyncFileRange(SafeFileHandle file, long offset, long length, int flags)
     {
         int error;
         do
@@ -81,7 +81,7 @@ internal static partial class LibC
     public static void Unlock(SafeFileHandle file) => _ = FLock(file, FlockUnlock);
 
     /// <summary>Reserves blocks and extends the length. Zero, or the error number.</summary>
-    public static int Allocate(SafeFileHandle file, long offset, long length)
+    public static int PreallocateBlocks(SafeFileHandle file, long offset, long length)
     {
         int error;
         do
@@ -116,7 +116,7 @@ internal static partial class LibC
         SafeFileHandle? file = Open(path, OpenReadWrite, out error);
         if (file is not null || error != ErrnoNoSuchFile)
             return file;
-        error = CreateEmpty(path);
+        error = CreateEmptyOwnerOnlyFile(path);
         return error == 0 ? Open(path, OpenReadWrite, out error) : null;
     }
 
@@ -125,7 +125,7 @@ internal static partial class LibC
     /// This uses <c>creat</c>, because <c>open</c> takes the permissions as a variadic argument, which cannot be passed on every processor. As a
     /// result, it truncates a file that is created concurrently.
     /// </remarks>
-    public static int CreateEmpty(string path)
+    public static int CreateEmptyOwnerOnlyFile(string path)
     {
         int descriptor;
         while ((descriptor = Create(path, OwnerOnlyFileMode)) < 0)

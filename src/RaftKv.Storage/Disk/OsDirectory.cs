@@ -122,7 +122,7 @@ public sealed class OsDirectory : IStorageDirectory
         try
         {
             (string source, string target) = (ResolvePath(from), ResolvePath(to));
-            RetryingFileOperations.Retry(() =>
+            RetryingFileOperations.RetryWhileFileInUse(() =>
             {
                 if (!overwrite || !OperatingSystem.IsWindows() || !WindowsFileRenamer.TryReplace(source, target))
                     File.Move(source, target, overwrite);
@@ -214,12 +214,12 @@ public sealed class OsDirectory : IStorageDirectory
         try
         {
             const FileShare share = FileShare.ReadWrite | FileShare.Delete;
-            long lengthMax = OperatingSystem.IsWindows() ? long.MaxValue : LibC.FileBytesMax();
+            long lengthMax = OperatingSystem.IsWindows() ? long.MaxValue : LibC.GetProcessFileSizeLimit();
             // Create the file through libc, because .NET would give all users access to it. If it already exists, the mode stays CreateNew, so the
             // open fails.
             if (mode == FileMode.CreateNew && !OperatingSystem.IsWindows() && TryGetAttributes(path) is null)
             {
-                if (LibC.CreateEmpty(path) is not 0 and var errorNumber)
+                if (LibC.CreateEmptyOwnerOnlyFile(path) is not 0 and var errorNumber)
                     throw new IOException(LibC.DescribeError(errorNumber), errorNumber);
                 mode = FileMode.Open;
             }

@@ -14,7 +14,7 @@ internal sealed class OsFile : IStorageFile
     private readonly SafeFileHandle _handle;
     private readonly long _lengthMax;
     private long _length;
-    private (long Offset, long Length) _lastWriteBack;    // the range of the last BeginWriteBack call
+    private (long Offset, long Length) _lastWriteBackRange;    // the range of the last BeginWriteBack call
     private volatile bool _hasFailed;
 
     /// <summary>Wraps an open file.</summary>
@@ -61,7 +61,7 @@ internal sealed class OsFile : IStorageFile
     public void Write(long offset, ReadOnlySpan<byte> source)
     {
         ThrowIfFailed();
-        ThrowIfTooLong(offset + source.Length);
+        ThrowIfOverFileSizeLimit(offset + source.Length);
         try
         {
             RandomAccess.Write(_handle, source, offset);
@@ -79,10 +79,10 @@ internal sealed class OsFile : IStorageFile
     {
         ArgumentOutOfRangeException.ThrowIfNegative(length);
         ThrowIfFailed();
-        ThrowIfTooLong(length);
+        ThrowIfOverFileSizeLimit(length);
         try
         {
-            if (length <= _length || !TryAllocate(length))
+            if (length <= _length || !TryPreallocate(length))
                 RandomAccess.SetLength(_handle, length);
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
@@ -99,12 +99,12 @@ internal sealed class OsFile : IStorageFile
         if (!OperatingSystem.IsLinux())
             return;
         // The kernel reports a writeback error only once, so the next flush would miss it. Treat it as a failed flush here.
-        int error = _lastWriteBack.Length > 0 ? LibC.AwaitWriteBack(_handle, _lastWriteBack.Offset, _lastWriteBack.Length) : 0;
+        int error = _lastWriteBackRange.Length > 0 ? LibC.AwaitWriteBack(_handle, _lastWriteBackRange.Offset, _lastWriteBackRange.Length) : 0;
         if (error == 0 && length > 0)
             error = LibC.BeginWriteBack(_handle, offset, length);
         if (error != 0)
-            Fail(new IOException($"sync_file_range: {LibC.DescribeError(error)}", error));
-        _lastWriteBack = (offset, length);
+            MarkFailed(new IOException($"sync_file_range: {LibC.DescribeError(error)}", error));
+        _lastWriteBackRange = (offset, length);
     }
 
     public void Evict(long offset, long length)
@@ -124,14 +124,14 @@ internal sealed class OsFile : IStorageFile
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            Fail(error);
+            MarkFailed(error);
         }
     }
 
     // Marks the file as failed. After a failed flush, the kernel may mark unwritten pages as clean. A second flush would then succeed falsely, and
     // the next process would read data that is not on disk. Evicting the cache makes later reads come from the device.
     [DoesNotReturn]
-    private void Fail(Exception error)
+    private void MarkFailed(Exception error)
     {
         _hasFailed = true;
         OsFileCacheEvictor.Evict(_handle, 0, 0);
@@ -142,11 +142,11 @@ internal sealed class OsFile : IStorageFile
 
     public void Dispose() => _handle.Dispose();
 
-    private bool TryAllocate(long length)
+    private bool TryPreallocate(long length)
     {
         if (!OperatingSystem.IsLinux())
             return false;
-        int error = LibC.Allocate(_handle, _length, length - _length);
+        int error = LibC.PreallocateBlocks(_handle, _length, length - _length);
         if (LibC.IsOutOfSpace(error))
         {
             RandomAccess.SetLength(_handle, _length);
@@ -157,7 +157,7 @@ internal sealed class OsFile : IStorageFile
     }
 
     // Checks the file size limit in advance, because exceeding it would kill the process.
-    private void ThrowIfTooLong(long length)
+    private void ThrowIfOverFileSizeLimit(long length)
     {
         if (length > _lengthMax && length > _length)
         {

@@ -16,33 +16,33 @@ internal static class RetryingFileOperations
     private const int LockViolation = unchecked((int)0x80070021);
     private const int DirectoryNotEmpty = unchecked((int)0x80070091);
 
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RetryDurationMax = TimeSpan.FromSeconds(5);
 
-    public static void Delete(string path) => Retry(() => File.Delete(path));
+    public static void Delete(string path) => RetryWhileFileInUse(() => File.Delete(path));
 
-    public static void Move(string from, string to, bool overwrite = false) => Retry(() => File.Move(from, to, overwrite));
+    public static void Move(string from, string to, bool overwrite = false) => RetryWhileFileInUse(() => File.Move(from, to, overwrite));
 
     /// <summary>Deletes a directory with everything in it.</summary>
-    public static void DeleteDirectory(string path) => Retry(() => Directory.Delete(path, recursive: true));
+    public static void DeleteDirectory(string path) => RetryWhileFileInUse(() => Directory.Delete(path, recursive: true));
 
-    public static void MoveDirectory(string from, string to) => Retry(() => Directory.Move(from, to));
+    public static void MoveDirectory(string from, string to) => RetryWhileFileInUse(() => Directory.Move(from, to));
 
     /// <summary>Whether the error may go away once another program closes a file.</summary>
     /// <remarks>
     /// Windows denies access when the open file is the target of a rename, is about to be deleted, or lies in a directory that is renamed. A
     /// directory is not empty until the last handle of a deleted file in it is closed.
     /// </remarks>
-    public static bool IsBusy(Exception error) => error is IOException or UnauthorizedAccessException
+    public static bool IsFileInUseError(Exception error) => error is IOException or UnauthorizedAccessException
         && (error.HResult is SharingViolation or LockViolation or DirectoryNotEmpty
             || (error.HResult == AccessDenied && OperatingSystem.IsWindows()));
 
     /// <summary>Repeats an operation while it fails because a file is busy. When the time is up, its last exception is thrown.</summary>
     /// <param name="operation">It must be safe to repeat after such a failure.</param>
     /// <param name="waitMax">Default: five seconds.</param>
-    public static void Retry(Action operation, TimeSpan? waitMax = null)
+    public static void RetryWhileFileInUse(Action operation, TimeSpan? waitMax = null)
     {
         Exception? lastError = null;
-        if (!SpinWait.SpinUntil(TryOnce, waitMax ?? WaitMax))
+        if (!SpinWait.SpinUntil(TryOnce, waitMax ?? RetryDurationMax))
             ExceptionDispatchInfo.Throw(lastError!);
 
         bool TryOnce()
@@ -52,7 +52,7 @@ internal static class RetryingFileOperations
                 operation();
                 return true;
             }
-            catch (Exception error) when (IsBusy(error))
+            catch (Exception error) when (IsFileInUseError(error))
             {
                 lastError = error;
                 return false;
@@ -60,12 +60,12 @@ internal static class RetryingFileOperations
         }
     }
 
-    /// <inheritdoc cref="Retry(Action, TimeSpan?)"/>
+    /// <inheritdoc cref="RetryWhileFileInUse(Action, TimeSpan?)"/>
     public static T Open<T>(Func<T> operation, TimeSpan? waitMax = null)
         where T : class
     {
         T? openedFile = null;
-        Retry(() => openedFile = operation(), waitMax);
+        RetryWhileFileInUse(() => openedFile = operation(), waitMax);
         return openedFile!;
     }
 }

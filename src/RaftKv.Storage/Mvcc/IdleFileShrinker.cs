@@ -18,23 +18,23 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     private const int BackoffFactorMax = 1024;
 
     // The first round moves pages into the space that puts freed. Each later round uses the space that the previous round freed.
-    private const int RoundsMax = 4;
+    private const int ShrinkRoundsMax = 4;
 
     // The pages to move while the writer is blocked. Moving this many takes under a millisecond if they are cached.
-    private const int PagesPerSlice = 64;
+    private const int PagesMovedPerStep = 64;
 
     private readonly object _gate = new();
     private Thread? _thread;
-    private ExceptionDispatchInfo? _failure;     // rethrown by the next StartIfNeeded call, because this thread has no caller
+    private ExceptionDispatchInfo? _backgroundFailure;     // rethrown by the next StartIfNeeded call, because this thread has no caller
     private int _backoffFactor = 1;
     private volatile bool _isClosed;
 
-    private TreeShrinker Shrinker => store.Trees.Shrinker;
+    private TreeFileShrinker Shrinker => store.Trees.Shrinker;
 
     /// <summary>Starts the background thread if the file has surplus pages.</summary>
     public void StartIfNeeded()
     {
-        _failure?.Throw();
+        _backgroundFailure?.Throw();
         if (Shrinker.SurplusPages == 0)
             return;
         lock (_gate)
@@ -47,11 +47,11 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     }
 
     /// <summary>Releases the surplus pages, concurrently with readers and the writer.</summary>
-    /// <param name="pagesCreatedMax">The call stops when <see cref="TreeShrinker.PagesCreated"/> exceeds this value.</param>
+    /// <param name="pagesCreatedMax">The call stops when <see cref="TreeFileShrinker.PagesCreated"/> exceeds this value.</param>
     /// <returns>False if the file is still too long although the writer did not interrupt the work.</returns>
     public bool ReleaseSurplusPages(long pagesCreatedMax = long.MaxValue)
     {
-        for (int round = 0; round < RoundsMax && !_isClosed; round++)
+        for (int round = 0; round < ShrinkRoundsMax && !_isClosed; round++)
         {
             store.Checkpoint();
             if (Shrinker.SurplusPages == 0)
@@ -60,9 +60,9 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
             {
                 if (Shrinker.PagesCreated > pagesCreatedMax)
                     return true;
-                store.Trees.YieldToWaiter();
+                store.Trees.YieldToWriteLockWaiter();
             }
-            while (!_isClosed && store.ShrinkStep(PagesPerSlice));
+            while (!_isClosed && store.ShrinkStep(PagesMovedPerStep));
         }
         if (!_isClosed)
             store.Checkpoint();
@@ -78,7 +78,7 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
         }
         catch (Exception exception)
         {
-            _failure = ExceptionDispatchInfo.Capture(exception);
+            _backgroundFailure = ExceptionDispatchInfo.Capture(exception);
         }
     }
 

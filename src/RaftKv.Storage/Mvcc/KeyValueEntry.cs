@@ -23,7 +23,7 @@ public readonly struct KeyValueEntry
     /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public long Lease { get; private init; }
 
-    internal static KeyValueEntry Copy(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, in VersionRecord record)
+    internal static KeyValueEntry CopyFromRecord(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, in VersionRecord record)
     {
         byte[] bytes = GC.AllocateUninitializedArray<byte>(key.Length + checked((int)record.ValueLength));
         key.CopyTo(bytes);

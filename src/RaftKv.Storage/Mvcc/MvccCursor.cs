@@ -76,7 +76,7 @@ public sealed class MvccCursor
 
     private ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
-        if (BufferedVersionLookup.Count(_versions.Trees) == 0 || !TryCopyBufferedVersion(out ReadOnlySpan<byte> version))
+        if (BufferedVersionLookup.EstimateBufferedKeyCount(_versions.Trees) == 0 || !TryCopyBufferedVersion(out ReadOnlySpan<byte> version))
             return _cursor.GetStoredBytes(out isOverflow);
         isOverflow = false;
         return version;
@@ -91,7 +91,7 @@ public sealed class MvccCursor
         {
             if (!BufferedVersionLookup.TryGet(_versions.Reader, _versions.Trees, key, out version))
                 return false;
-            version.CopyTo(ScratchBuffer.Reserve(ref _copyBuffer, version.Length));
+            version.CopyTo(ScratchBuffer.EnsureCapacity(ref _copyBuffer, version.Length));
             version = _copyBuffer.AsSpan(0, version.Length);
             return true;
         }
@@ -106,7 +106,7 @@ public sealed class MvccCursor
         int length = checked((int)record.ValueLength);
         try
         {
-            record.CopyValue(_versions.Reader, _versions.Trees, ScratchBuffer.Reserve(ref _copyBuffer, length));
+            record.CopyValue(_versions.Reader, _versions.Trees, ScratchBuffer.EnsureCapacity(ref _copyBuffer, length));
             return _copyBuffer.AsSpan(0, length);
         }
         finally

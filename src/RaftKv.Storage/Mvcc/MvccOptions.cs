@@ -62,12 +62,12 @@ public sealed class MvccOptions
     public bool WritesAhead { get; init; }
 
     /// <summary>How long the store must be nearly idle before it releases the free pages that it needs only under load.</summary>
-    internal int IdleMilliseconds { get; init; } = 1000;
+    internal int IdleBeforeShrinkMilliseconds { get; init; } = 1000;
 
     internal const long ReserveBytesDefault = 4L << 20;
 
     /// <summary>The size of the dirty pages at which a checkpoint is due.</summary>
-    internal long DirtyBytesMax => CacheBytes / 8 * 5;
+    internal long CheckpointDirtyBytesThreshold => CacheBytes / 8 * 5;
 
     internal void Validate()
     {

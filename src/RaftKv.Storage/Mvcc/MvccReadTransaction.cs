@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Mvcc;
 public sealed class MvccReadTransaction : IDisposable
 {
     // Enough to sort a million versions in one pass. Most stores compact continuously, so nearly all of their versions need sorting.
-    private const long ReadSortBytesMax = 256L << 20;
+    private const long VersionSortMemoryBytesMax = 256L << 20;
 
     private readonly TreeStore _store;
     private readonly PageReader _reader;
@@ -20,7 +20,7 @@ public sealed class MvccReadTransaction : IDisposable
     internal MvccReadTransaction(TreeStore store)
     {
         _store = store;
-        _reader = store.BeginRead(out TreeState state);
+        _reader = store.BeginRead(out CommittedTreeState state);
         _versions = new VersionReader(store, _reader, state.Trees, state.MetaFields);
     }
 
@@ -34,7 +34,7 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>The last log entry that this view includes.</summary>
-    public StorePosition Applied => new(_versions.MetaFields[MvccMetaField.AppliedTerm], _versions.MetaFields[MvccMetaField.AppliedIndex]);
+    public StorePosition Applied => new(_versions.MetaFields[MvccMetaFieldIndex.AppliedTerm], _versions.MetaFields[MvccMetaFieldIndex.AppliedIndex]);
 
     /// <summary>The newest revision in this view.</summary>
     public long Revision => _versions.Revision;
@@ -75,7 +75,7 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>Reads a range, optionally at a past revision.</summary>
-    public RangeResult Range(RangeQuery query) => Versions.Range(query);
+    public RangeResult Range(RangeQuery query) => Versions.ExecuteRangeQuery(query);
 
     /// <summary>Creates a cursor over the current keys. Call one of its seek methods first.</summary>
     public MvccCursor Cursor() => new(Versions);
@@ -123,7 +123,7 @@ public sealed class MvccReadTransaction : IDisposable
         VersionReader versions = Versions;
         try
         {
-            return new ChangeMetadataWalker(versions, fromRevision).Measure(bytesMax, out nextRevision);
+            return new ChangeMetadataWalker(versions, fromRevision).EstimateHistoryBytes(bytesMax, out nextRevision);
         }
         finally
         {
@@ -153,13 +153,14 @@ public sealed class MvccReadTransaction : IDisposable
     /// </summary>
     /// <param name="visit">Receives the versions.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
-    public void ReadVersions(VersionVisitor visit) => ReadVersions(visit, ReadSortBytesMax);
+    public void ReadVersions(VersionVisitor visit) => ReadVersions(visit, VersionSortMemoryBytesMax);
 
     /// <inheritdoc cref="ReadVersions(VersionVisitor)"/>
     /// <param name="visit">Receives the versions.</param>
     /// <param name="sortBytesMax">Memory for sorting the compacted versions. Less memory means more passes over the keys.</param>
     public void ReadVersions(VersionVisitor visit, long sortBytesMax) => ReadVersions(
-        visit, (versions, visitor) => new SortedVersionWalker(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
+        visit, (versions, visitor) =>
+            new RevisionOrderVersionWalker(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
 
     /// <summary>
     /// Reads the versions that changes created, including deletions, in revision order. Each call reads one part, which may end inside a revision.
@@ -192,7 +193,7 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="visit">Receives the versions.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public void ReadVersionsUnsorted(VersionVisitor visit) => ReadVersions(
-        visit, static (versions, visitor) => new UnsortedVersionWalker(versions).Walk(visitor));
+        visit, static (versions, visitor) => new StorageOrderVersionWalker(versions).Walk(visitor));
 
     /// <summary>
     /// Computes a CRC-32C of the history up to a revision, as etcd's HashKV does. Stores with the same history have the same hash, regardless of
@@ -267,7 +268,7 @@ public sealed class MvccReadTransaction : IDisposable
     /// <summary>Begins a scan of the keys as of the compacted revision. Use it only while this transaction is open.</summary>
     internal CompactedVersionCursor ScanCompactedVersions(long sortBytesMax) => new(Versions, CompactedRevision, sortBytesMax);
 
-    private void ReadVersions(VersionVisitor visit, Action<VersionReader, SortedVersionWalker.Visitor> walk)
+    private void ReadVersions(VersionVisitor visit, Action<VersionReader, RevisionOrderVersionWalker.Visitor> walk)
     {
         ArgumentNullException.ThrowIfNull(visit);
         VersionReader versions = Versions;
@@ -277,7 +278,7 @@ public sealed class MvccReadTransaction : IDisposable
         {
             walk(versions, (ReadOnlySpan<byte> key, in VersionRecord version) =>
             {
-                StoredVersion copy = versions.Copy(key, version, ref scratch);
+                StoredVersion copy = versions.CopyToScratch(key, version, ref scratch);
                 // Unpin during the callback, which may wait for a disk or a client. A long pin would make the writer wait for memory.
                 _reader.Unpin();
                 visit(copy);

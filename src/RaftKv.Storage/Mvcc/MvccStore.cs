@@ -18,7 +18,7 @@ public sealed class MvccStore : IDisposable
     public const long ValueBytesMax = 1L << 30;
 
     /// <summary>Format version 4. Programs have this constant compiled in, so it no longer grows; use <see cref="NewestFormat"/>.</summary>
-    public const int FormatMax = StoreFormat.BufferedVersions;
+    public const int FormatMax = StoreFormatVersion.BufferedVersions;
 
     /// <summary>Name of the file in its directory.</summary>
     public const string FileName = "store.db";
@@ -29,7 +29,7 @@ public sealed class MvccStore : IDisposable
 
     // SwitchToFile replaces the trees while readers run, so a reader must read this field only once.
     private volatile TreeStore _store;
-    private StoreMaintenance _maintenance;
+    private StoreMaintenanceRunner _maintenance;
 
     private MvccStore(TreeStore store, MvccOptions options)
     {
@@ -38,33 +38,35 @@ public sealed class MvccStore : IDisposable
     }
 
     /// <summary>The newest format version of the file that this release knows; see <see cref="MvccWriteTransaction.RaiseFormat"/>.</summary>
-    public static int NewestFormat => StoreFormat.PackedValues;
+    public static int NewestFormat => StoreFormatVersion.PackedValues;
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
-    public long Revision => _store.CurrentState.MetaFields[MvccMetaField.Revision] + 1;
+    public long Revision => _store.CurrentState.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1;
 
     /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
-    public long CompactedRevision => _store.CurrentState.MetaFields[MvccMetaField.CompactedRevision];
+    public long CompactedRevision => _store.CurrentState.MetaFields[MvccMetaFieldIndex.CompactedRevision];
 
     /// <summary>Format version of the file as of the newest batch: 2 for a new store, until it is raised.</summary>
     public int Format => MetaPage.FormatVersionOf(_store.CurrentState.MetaFields);
 
     /// <summary>The log position of the last committed batch.</summary>
-    public StorePosition Applied => PositionOf(_store.CurrentState.MetaFields);
+    public StorePosition Applied => AppliedPositionOf(_store.CurrentState.MetaFields);
 
     /// <summary>The log position of the last checkpoint. Later batches are lost in a crash, and must be replayed.</summary>
-    public StorePosition Durable => PositionOf(_store.LastCheckpoint.MetaFields);
+    public StorePosition Durable => AppliedPositionOf(_store.LastCheckpoint.MetaFields);
 
     /// <summary>
     /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when dirty pages use too much memory, or
     /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
-    public bool CheckpointDue => _store.PendingReplayCost.InBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
-        || _store.Cache.DirtyPages.Bytes > _options.DirtyBytesMax || _maintenance.AwaitsCheckpoint;
+    public bool CheckpointDue => _store.PendingReplayCost.ToEquivalentPutBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
+        || _store.Cache.DirtyPages.DirtyBytes > _options.CheckpointDirtyBytesThreshold || _maintenance.AwaitsCheckpoint;
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending
-        => _store.CurrentState.MetaFields[MvccMetaField.SweptRevision] < _store.CurrentState.MetaFields[MvccMetaField.CompactedRevision];
+        =>
+            _store.CurrentState.MetaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision]
+                < _store.CurrentState.MetaFields[MvccMetaFieldIndex.CompactedRevision];
 
     /// <summary>
     /// The first damaged page that any read, write, check or compaction has found since the store was opened; null if none has. The undamaged parts
@@ -89,10 +91,10 @@ public sealed class MvccStore : IDisposable
     public long MemoryBytes => _store.Cache.AllocatedBytes;
 
     /// <summary>Whether the last checkpoint still has history that was compacted since.</summary>
-    internal bool CheckpointPrecedesCompaction => _store.LastCheckpoint.MetaFields[MvccMetaField.CompactedRevision] < CompactedRevision;
+    internal bool CheckpointPrecedesCompaction => _store.LastCheckpoint.MetaFields[MvccMetaFieldIndex.CompactedRevision] < CompactedRevision;
 
-    /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
-    internal long ErasedRevision => _store.CurrentState.MetaFields[MvccMetaField.ErasedRevision];
+    /// <inheritdoc cref="MvccMetaFieldIndex.ErasedRevision"/>
+    internal long ErasedRevision => _store.CurrentState.MetaFields[MvccMetaFieldIndex.ErasedRevision];
 
     internal VersionWriter Writer { get; private set; }
 
@@ -126,7 +128,7 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageFailedException">An earlier checkpoint failed; reopen the store.</exception>
     public MvccWriteTransaction BeginWrite()
     {
-        _store.Throttle(_options.CheckpointBytes);
+        _store.ThrottleWriter(_options.CheckpointBytes);
         return BeginUnthrottledWrite();
     }
 
@@ -141,14 +143,14 @@ public sealed class MvccStore : IDisposable
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueEntry found)
     {
         TreeStore store = _store;
-        PageReader reader = store.BeginLookup(out TreeState state);
+        PageReader reader = store.BeginSingleLookup(out CommittedTreeState state);
         try
         {
             reader.Pin();
             bool isOverflow = false;
             bool exists = BufferedVersionLookup.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
-                || TreeReader.TryGet(reader, state.Trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
-            found = exists ? KeyValueEntry.Copy(reader, state.Trees, key, VersionRecord.Parse(value, isOverflow)) : default;
+                || TreePointReader.TryGet(reader, state.Trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
+            found = exists ? KeyValueEntry.CopyFromRecord(reader, state.Trees, key, VersionRecord.Parse(value, isOverflow)) : default;
             return exists;
         }
         finally
@@ -173,15 +175,15 @@ public sealed class MvccStore : IDisposable
     /// False if the disk has no space for the headroom. Stop accepting puts in that case. The existing space serves the puts in flight, and
     /// deletions, compaction and checkpoints keep working.
     /// </returns>
-    public bool KeepHeadroom() => _store.KeepHeadroom();
+    public bool KeepHeadroom() => _store.TryPreallocateHeadroom();
 
-    /// <inheritdoc cref="Pages.FileSpaceAllocator.HeadroomLeftAfter"/>
-    internal double HeadroomLeftAfter(long bytes) => _store.SpaceAllocator.HeadroomLeftAfter(bytes);
+    /// <inheritdoc cref="Pages.FileSpaceAllocator.HeadroomFractionAfterWrite"/>
+    internal double HeadroomFractionAfterWrite(long bytes) => _store.SpaceAllocator.HeadroomFractionAfterWrite(bytes);
 
     /// <summary>
     /// Lets <see cref="Tidy"/> try again to shrink the file, after a reader prevented it. Call it periodically while the disk is full.
     /// </summary>
-    public void ShrinkAgain() => _maintenance.RetryShrinking();
+    public void ShrinkAgain() => _maintenance.ResetIneffectiveShrinkRounds();
 
     /// <summary>Whether <see cref="Tidy"/> has something to do.</summary>
     public bool TidyDue => _maintenance.IsDue;
@@ -227,10 +229,10 @@ public sealed class MvccStore : IDisposable
         new(TreeStore.OpenExisting(directory, name, options.CacheBytes, options.ReserveBytes, options.WritesAhead), options);
 
     /// <summary>Sets <see cref="ErasedRevision"/> in a batch of its own.</summary>
-    internal void MarkErased(long revision)
+    internal void CommitErasedRevision(long revision)
     {
         using MvccWriteTransaction batch = BeginUnthrottledWrite();
-        batch.Transaction.MetaFields[MvccMetaField.ErasedRevision] = revision;
+        batch.Transaction.MetaFields[MvccMetaFieldIndex.ErasedRevision] = revision;
         batch.Commit(Applied);
     }
 
@@ -245,7 +247,7 @@ public sealed class MvccStore : IDisposable
         IdleShrinker.Dispose();
         try
         {
-            TemporaryFile.Commit(directory, name, FileName, overwrite: true);
+            AtomicFileWriter.RenameDurably(directory, name, FileName, overwrite: true);
             Attach(TreeStore.OpenExisting(directory, FileName, _options.CacheBytes, _options.ReserveBytes, _options.WritesAhead));
             return oldStore;
         }
@@ -264,18 +266,18 @@ public sealed class MvccStore : IDisposable
     internal MvccWriteTransaction BeginUnthrottledWrite() => new(this, _store);
 
     /// <summary>Removes about the given number of compacted versions in a separate batch. Returns true if more remain.</summary>
-    internal bool CompactStep(int changesMax = 1000) => _maintenance.Sweep(changesMax);
+    internal bool CompactStep(int changesMax = 1000) => _maintenance.SweepCompactedVersions(changesMax);
 
     /// <summary>Merges waiting versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
     internal bool MergeBufferedStep(int versionsMax = 64) => _maintenance.MergeBufferedVersions(versionsMax);
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    internal bool ConvertValuesStep(int pagesMax = 64) => _maintenance.ConvertValues(pagesMax);
+    internal bool ConvertValuesStep(int pagesMax = 64) => _maintenance.UpgradeValueFormat(pagesMax);
 
     /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
-    internal bool ShrinkStep(int pagesMax = 256) => _maintenance.Shrink(pagesMax);
+    internal bool ShrinkStep(int pagesMax = 256) => _maintenance.ShrinkFile(pagesMax);
 
-    internal static void CheckLimits(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    internal static void ValidateKeyAndValueSize(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (key.Length == 0 || key.Length > KeyBytesMax)
             throw new ArgumentException($"The key has {key.Length} bytes, but must be 1 to {KeyBytesMax} bytes long.", nameof(key));
@@ -292,10 +294,11 @@ public sealed class MvccStore : IDisposable
         Writer = new VersionWriter(store, BufferedVersionWriter);
         KeyDeleter = new KeyRangeDeleter(store, Writer, BufferedVersionWriter);
         BlobWriter = new BlobWriter(store);
-        _maintenance = new StoreMaintenance(this, store, shrinksWhenIdle: _options.WritesAhead);
-        IdleShrinker = new IdleFileShrinker(this, _options.IdleMilliseconds);
+        _maintenance = new StoreMaintenanceRunner(this, store, shrinksWhenIdle: _options.WritesAhead);
+        IdleShrinker = new IdleFileShrinker(this, _options.IdleBeforeShrinkMilliseconds);
         _store = store;
     }
 
-    private static StorePosition PositionOf(long[] metaFields) => new(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]);
+    private static StorePosition AppliedPositionOf(long[] metaFields) =>
+        new(metaFields[MvccMetaFieldIndex.AppliedTerm], metaFields[MvccMetaFieldIndex.AppliedIndex]);
 }

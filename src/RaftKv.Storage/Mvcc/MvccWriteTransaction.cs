@@ -29,7 +29,7 @@ public sealed class MvccWriteTransaction : IDisposable
         _transaction = store.BeginWrite();
         owner.Writer.PendingPuts.Clear();     // a batch that failed may have left buffered puts
         owner.Writer.TransientMatcher.Rules = [];
-        owner.Writer.DetachedLeases = null;
+        owner.Writer.LeasesWithDetachedKeys = null;
         _versions = new VersionReader(store, _transaction.Reader, _transaction.Trees, _transaction.MetaFields);
         BeginCommand();
     }
@@ -37,12 +37,12 @@ public sealed class MvccWriteTransaction : IDisposable
     internal TreeTransaction Transaction => _transaction;
 
     /// <summary>The leases that have lost a key in this batch, or null. Read it before the commit.</summary>
-    internal IReadOnlyCollection<long>? DetachedLeases
+    internal IReadOnlyCollection<long>? LeasesWithDetachedKeys
     {
         get
         {
-            ApplyPuts();
-            return _owner.Writer.DetachedLeases;
+            ApplyBufferedPuts();
+            return _owner.Writer.LeasesWithDetachedKeys;
         }
     }
 
@@ -51,7 +51,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         get
         {
-            ApplyPuts();
+            ApplyBufferedPuts();
             return _versions;
         }
     }
@@ -82,9 +82,9 @@ public sealed class MvccWriteTransaction : IDisposable
     public long Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
     {
         ThrowIfEnded();
-        MvccStore.CheckLimits(key, value);
+        MvccStore.ValidateKeyAndValueSize(key, value);
         if (!_owner.Writer.PendingPuts.HasRoom(key.Length, value.Length))
-            ApplyPuts();
+            ApplyBufferedPuts();
         long revision = AllocateRevision(out int subRevision);
         _owner.Writer.Put(_transaction, key, value, lease, revision, subRevision);
         return revision;
@@ -100,7 +100,7 @@ public sealed class MvccWriteTransaction : IDisposable
     public void Load(in StoredVersion version)
     {
         ThrowIfEnded();
-        MvccStore.CheckLimits(version.Key, version.Value);
+        MvccStore.ValidateKeyAndValueSize(version.Key, version.Value);
         if (version.Revision < Revision || (version.Revision == Revision && version.Order <= _lastLoadedSubRevision))
         {
             throw new ArgumentException("Versions must be loaded in ascending order, "
@@ -116,11 +116,11 @@ public sealed class MvccWriteTransaction : IDisposable
         else
         {
             if (!_owner.Writer.PendingPuts.HasRoom(version.Key.Length, version.Value.Length))
-                ApplyPuts();
+                ApplyBufferedPuts();
             _owner.Writer.Put(_transaction, version.Key, version.Value, version.Lease, version.Revision, version.Order,
                 new InitialKeyMetadata(version.CreateRevision, version.Version - 1));
         }
-        _transaction.MetaFields[MvccMetaField.Revision] = version.Revision - 1;
+        _transaction.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] = version.Revision - 1;
         _lastLoadedSubRevision = version.Order;
         BeginCommand();
     }
@@ -183,7 +183,7 @@ public sealed class MvccWriteTransaction : IDisposable
     public RangeResult Range(RangeQuery query)
     {
         ThrowIfEnded();
-        return Versions.Range(query);
+        return Versions.ExecuteRangeQuery(query);
     }
 
     /// <summary>The keys attached to a lease, in key order, this batch included.</summary>
@@ -248,7 +248,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ArgumentNullException.ThrowIfNull(values);
-        ApplyPuts();
+        ApplyBufferedPuts();
         _owner.Writer.TransientMatcher.Rules = values;
     }
 
@@ -266,7 +266,7 @@ public sealed class MvccWriteTransaction : IDisposable
             return RevisionStatus.Compacted;
         if (revision > Revision)
             return RevisionStatus.Future;
-        _transaction.MetaFields[MvccMetaField.CompactedRevision] = revision;
+        _transaction.MetaFields[MvccMetaFieldIndex.CompactedRevision] = revision;
         return RevisionStatus.Ok;
     }
 
@@ -279,7 +279,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
-        _transaction.MetaFields[MvccMetaField.Revision] = checked(_transaction.MetaFields[MvccMetaField.Revision] + count);
+        _transaction.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] = checked(_transaction.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] + count);
         BeginCommand();
     }
 
@@ -297,17 +297,17 @@ public sealed class MvccWriteTransaction : IDisposable
     public void RaiseFormat(int format)
     {
         ThrowIfEnded();
-        ArgumentOutOfRangeException.ThrowIfLessThan(format, StoreFormat.Plain);
+        ArgumentOutOfRangeException.ThrowIfLessThan(format, StoreFormatVersion.PreviousVersionsInHistory);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(format, MvccStore.NewestFormat);
         if (format <= _versions.FormatVersion)
             return;
-        ApplyPuts();
+        ApplyBufferedPuts();
         long[] metaFields = _transaction.MetaFields;
-        metaFields[MetaPage.FormatVersionField] = format;
-        metaFields[MetaPage.HasUnpackedValuesField] = format == StoreFormat.PackedValues && _transaction.OverflowPageCount > 0 ? 1 : 0;
+        metaFields[MetaPage.FormatVersionFieldIndex] = format;
+        metaFields[MetaPage.HasUnpackedValuesFieldIndex] = format == StoreFormatVersion.PackedValues && _transaction.OverflowPageCount > 0 ? 1 : 0;
         // The sweep marks have a different meaning in the new format, so restart the sweep.
-        metaFields[MvccMetaField.SweepTargetRevision] = metaFields[MvccMetaField.SweptRevision];
-        metaFields[MvccMetaField.SweepCursorRevision] = metaFields[MvccMetaField.SweepCursorSubRevision] = 0;
+        metaFields[MvccMetaFieldIndex.SweepTargetRevision] = metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision];
+        metaFields[MvccMetaFieldIndex.SweepCursorRevision] = metaFields[MvccMetaFieldIndex.SweepCursorSubRevision] = 0;
     }
 
     /// <summary>Makes the batch visible to new readers. The batch becomes durable with the next checkpoint.</summary>
@@ -317,9 +317,9 @@ public sealed class MvccWriteTransaction : IDisposable
     public void Commit(StorePosition applied)
     {
         ThrowIfEnded();
-        ApplyPuts();
-        _transaction.MetaFields[MvccMetaField.AppliedTerm] = applied.Term;
-        _transaction.MetaFields[MvccMetaField.AppliedIndex] = applied.Index;
+        ApplyBufferedPuts();
+        _transaction.MetaFields[MvccMetaFieldIndex.AppliedTerm] = applied.Term;
+        _transaction.MetaFields[MvccMetaFieldIndex.AppliedIndex] = applied.Index;
         _store.Commit(_transaction);
         _hasEnded = true;
     }
@@ -334,16 +334,16 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     // Applies the buffered puts. It must run before any other read or change; see PutBuffer.
-    private void ApplyPuts()
+    private void ApplyBufferedPuts()
     {
         _transaction.ThrowIfChangeFailed();
-        _owner.Writer.ApplyPuts(_transaction);
+        _owner.Writer.ApplyBufferedPuts(_transaction);
     }
 
     private long AllocateRevision(out int subRevision)
     {
         subRevision = _nextSubRevision++;
-        _transaction.MetaFields[MvccMetaField.Revision] = _commandRevision - 1;
+        _transaction.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] = _commandRevision - 1;
         return _commandRevision;
     }
 

@@ -11,10 +11,10 @@ internal sealed class PageManager : IDisposable
     /// <summary>The pages to reclaim in one slice, which blocks the writer for well under a millisecond.</summary>
     public const int PagesReclaimedPerSlice = 4096;
 
-    private readonly Func<uint, bool> _isBeingWritten;
+    private readonly Func<uint, bool> _isPageBeingWritten;
     private readonly List<uint> _releasedPages = [];
     private readonly List<uint> _evictablePages = [];
-    private TreeState _currentState;
+    private CommittedTreeState _currentState;
     private volatile bool _closed;
 
     public PageManager(PageFile file, MetaPage meta, PageBitmap free, long cacheBytes, long reserveBytes, bool writesInBackground)
@@ -22,20 +22,20 @@ internal sealed class PageManager : IDisposable
         File = file;
         PageSizeBytes = file.PageSizeBytes;
         Cache = new TreePageCache(file, Readers, cacheBytes);
-        FreeList = new PageFreeList(file.FirstPage, free);
+        FreeList = new PageFreeList(file.FirstDataPageNumber, free);
         SpaceAllocator = new FileSpaceAllocator(file, FreeList, reserveBytes);
         if (reserveBytes > 0)
-            FreeList.TrimTail();     // the file may have been truncated, so trailing free pages may have no space
+            FreeList.TrimTrailingFreePages();     // the file may have been truncated, so trailing free pages may have no space
         DurableTransactionId = LatestCheckpointTransactionId = meta.TransactionId;
-        _currentState = new TreeState(meta.TransactionId, meta.Trees, meta.MetaFields);
+        _currentState = new CommittedTreeState(meta.TransactionId, meta.Trees, meta.MetaFields);
         WriterPageReader = new PageReader(Cache, Readers, Readers.Acquire());
-        Spiller = new PageSpiller(file, Cache, writesInBackground ? new BackgroundPageWriter(file, Cache) : null);
-        _isBeingWritten = Spiller.IsWriting;
+        Spiller = new DirtyPageSpiller(file, Cache, writesInBackground ? new BackgroundPageWriter(file, Cache) : null);
+        _isPageBeingWritten = Spiller.IsWriting;
     }
 
     public ReaderRegistry Readers { get; } = new();
 
-    public PageSpiller Spiller { get; }
+    public DirtyPageSpiller Spiller { get; }
 
     public PageFile File { get; }
 
@@ -68,14 +68,15 @@ internal sealed class PageManager : IDisposable
     public bool IsClosed => _closed;
 
     /// <summary>
-    /// The newest snapshot that any long-running reader uses, or <see cref="ReaderSlot.Idle"/>. Writer only; updated when a transaction begins.
+    /// The newest snapshot that any long-running reader uses, or <see cref="ReaderSlot.IdleSentinel"/>. Writer only; updated when a transaction
+    /// begins.
     /// </summary>
-    public long LongReaderSnapshot { get; private set; }
+    public long NewestLongReaderSnapshotId { get; private set; }
 
-    public TreeState CurrentState => Volatile.Read(ref _currentState);
+    public CommittedTreeState CurrentState => Volatile.Read(ref _currentState);
 
     /// <summary>Notes a leaf that was filled sequentially and is unlikely to change. Writer only.</summary>
-    public void MarkLeafFull(uint leaf) => Spiller.AddFullPage(leaf);
+    public void MarkLeafFull(uint leaf) => Spiller.QueueFilledPage(leaf);
 
     /// <summary>Spills pages to the file if too many are dirty. Writer only, between two changes.</summary>
     public void SpillIfNeeded() => Spiller.SpillIfNeeded(CheckpointingTransactionId);
@@ -85,13 +86,13 @@ internal sealed class PageManager : IDisposable
     {
         ThrowIfUnusable();
         ReclaimFreedPages();
-        LongReaderSnapshot = Readers.NewestSnapshotUpTo(_currentState.TransactionId - PageFreeList.LongReaderAgeTransactions);
-        Spiller.GrowInBackground(SpaceAllocator.GrowthTargetPageCount);
+        NewestLongReaderSnapshotId = Readers.NewestSnapshotUpTo(_currentState.TransactionId - PageFreeList.LongReaderAgeTransactions);
+        Spiller.GrowFileInBackground(SpaceAllocator.GrowthTargetPageCount);
         Spiller.WriteBackOverflowPages(CheckpointingTransactionId);
     }
 
     /// <summary>Makes new roots visible to readers that begin later.</summary>
-    public void Publish(TreeState state) => Volatile.Write(ref _currentState, state);
+    public void Publish(CommittedTreeState state) => Volatile.Write(ref _currentState, state);
 
     /// <summary>Frees some pages that no reader or checkpoint can reach. Returns true if more may remain.</summary>
     public bool ReclaimFreedPages()
@@ -99,11 +100,11 @@ internal sealed class PageManager : IDisposable
         _releasedPages.Clear();
         _evictablePages.Clear();
         long oldestSnapshot = Readers.OldestSnapshot(_currentState.TransactionId);
-        FreeList.ReclaimShortLivedPages(_currentState.TransactionId, DurableTransactionId, Readers, _isBeingWritten, _releasedPages);
-        bool hasMore = FreeList.Reclaim(
-            oldestSnapshot, DurableTransactionId, PagesReclaimedPerSlice, _isBeingWritten, _releasedPages, _evictablePages);
+        FreeList.ReclaimShortLivedPages(_currentState.TransactionId, DurableTransactionId, Readers, _isPageBeingWritten, _releasedPages);
+        bool hasMore = FreeList.ReclaimUnreachablePages(
+            oldestSnapshot, DurableTransactionId, PagesReclaimedPerSlice, _isPageBeingWritten, _releasedPages, _evictablePages);
         if (_evictablePages.Count > 0)
-            Cache.Unload(_evictablePages);
+            Cache.EvictUnreachablePages(_evictablePages);
         if (_releasedPages.Count > 0)
             Cache.Discard(_releasedPages);
         return hasMore;

@@ -10,11 +10,11 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 {
     public const int DefectsMax = 100;
 
-    private readonly byte[] _buffer = GC.AllocateArray<byte>(store.PageSizeBytes, pinned: true);
+    private readonly byte[] _pageBuffer = GC.AllocateArray<byte>(store.PageSizeBytes, pinned: true);
     private readonly byte[] _overflowBuffer = new byte[1 << 16];
     private readonly FragmentCoverageChecker _fragmentCoverage = new();
     private PagePointer? _fragmentRoot;     // the root of the fragment tree, if that tree is intact
-    private byte[] _value = [];
+    private byte[] _valueBuffer = [];
     private long _overflowCount;
 
     public List<string> Defects { get; } = [];
@@ -31,7 +31,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         Check(MetaPage.FragmentTreeId, trees[MetaPage.FragmentTreeId]);
         // A damaged page of fragments is reported once, and not again for each value in it.
         _fragmentRoot = Defects.Count == 0 ? trees[MetaPage.FragmentTreeId].Root : null;
-        for (int treeId = 0; treeId < MetaPage.TreeCount; treeId++)
+        for (int treeId = 0; treeId < MetaPage.UserTreeCount; treeId++)
             Check(treeId, trees[treeId]);
         if (!_fragmentCoverage.FragmentsMatchReferences && Defects.Count == 0)
             Report($"the fragments hold {_fragmentCoverage.StoredBytes} bytes, but values refer to {_fragmentCoverage.ReferencedBytes} bytes");
@@ -42,13 +42,13 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         long count = 0;
         if (!root.Root.IsNone)
             count = CheckPage(treeId, root.Root, -1, null, null);
-        if (count != root.Count && Defects.Count == 0)
-            Report($"tree {treeId} holds {count} entries but its root says {root.Count}");
+        if (count != root.EntryCount && Defects.Count == 0)
+            Report($"tree {treeId} holds {count} entries but its root says {root.EntryCount}");
     }
 
     public void MarkReached(uint page, string source)
     {
-        if (page < store.File.FirstPage || page >= pageCount)
+        if (page < store.File.FirstDataPageNumber || page >= pageCount)
             Report($"{source} leads to page {page}, outside of the file");
         else if (ReachedPages[page])
             Report($"page {page} is used twice, the second time by {source}");
@@ -65,7 +65,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     private void SetReachedBit(uint page)
     {
         ReachedPages.Set(page);
-        OnPageReached?.Invoke(ReachedPages.Count);
+        OnPageReached?.Invoke(ReachedPages.SetBitCount);
     }
 
     private static PageBitmap NewBitmap(uint pageCount) => new(pageCount);
@@ -74,18 +74,18 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     private long CheckPage(int treeId, PagePointer pointer, int level, byte[]? lowKey, byte[]? highKey)
     {
         int defectsBefore = Defects.Count;
-        MarkReached(pointer.Page, $"tree {treeId}");
-        if (Defects.Count > defectsBefore || Load(pointer) is not byte[] bytes)
+        MarkReached(pointer.PageNumber, $"tree {treeId}");
+        if (Defects.Count > defectsBefore || TryLoadPage(pointer) is not byte[] bytes)
             return 0;
         fixed (byte* address = bytes)
         {
             var page = new NodePage(address);
             if (level >= 0 && page.Level != level)
             {
-                Report($"page {pointer.Page} has tree level {page.Level}, but level {level} was expected");
+                Report($"page {pointer.PageNumber} has tree level {page.Level}, but level {level} was expected");
                 return 0;
             }
-            CheckOrder(page, pointer.Page, lowKey, highKey);
+            CheckKeyOrder(page, pointer.PageNumber, lowKey, highKey);
             if (!page.IsLeaf)
                 return CheckBranch(treeId, page, lowKey, highKey);
             return treeId == MetaPage.FragmentTreeId ? CheckFragments(page, highKey) : CheckLeaf(page);
@@ -94,21 +94,21 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 
     private long CheckLeaf(NodePage page)
     {
-        for (int i = 0; i < page.Count; i++)
+        for (int i = 0; i < page.CellCount; i++)
         {
             CheckKeyOverflow(page, i);
-            if ((page.ValueLengthAndFlag(i) & NodePage.OverflowFlag) != 0)
+            if ((page.ValueLengthAndFlag(i) & NodePage.ValueOverflowFlag) != 0)
                 CheckValue(page.PageNumber, page.GetValueReference(i));
         }
-        return page.Count;
+        return page.CellCount;
     }
 
     private long CheckFragments(NodePage page, byte[]? highKey)
     {
         Span<byte> endKey = stackalloc byte[ValueFragmentTree.KeyBytes];
-        for (int i = 0; i < page.Count; i++)
+        for (int i = 0; i < page.CellCount; i++)
         {
-            if (page.KeyLength(i) != ValueFragmentTree.KeyBytes || page.HasOverflow(i))
+            if (page.KeyLength(i) != ValueFragmentTree.KeyBytes || page.CellHasOverflow(i))
             {
                 Report($"page {page.PageNumber} has an entry at slot {i} that is not a fragment");
                 continue;
@@ -119,10 +119,10 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         }
         if (highKey is not null && endKey.SequenceCompareTo(highKey) > 0)
             Report($"the last fragment of page {page.PageNumber} extends into the range of the next page");
-        return page.Count;
+        return page.CellCount;
     }
 
-    private void CheckValue(uint ownerPage, ValueReference value)
+    private void CheckValue(uint ownerPage, OutOfCellValueReference value)
     {
         int defectsBefore = Defects.Count;
         if (value.IsFragmented)
@@ -138,9 +138,10 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             return;
         try
         {
-            TreeValueReader.Read(reader, _fragmentRoot.GetValueOrDefault(), value, ScratchBuffer.Reserve(ref _value, value.Length));
+            TreeValueReader.ReadOutOfCellValue(
+                reader, _fragmentRoot.GetValueOrDefault(), value, ScratchBuffer.EnsureCapacity(ref _valueBuffer, value.UncompressedLength));
         }
-        catch (StorageException exception) when (IsUnreadable(exception))
+        catch (StorageException exception) when (IndicatesDamage(exception))
         {
             Report(exception.Message);
         }
@@ -153,29 +154,29 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     private long CheckBranch(int treeId, NodePage page, byte[]? lowKey, byte[]? highKey)
     {
         long count = 0;
-        for (int i = 0; i < page.Count && Defects.Count < DefectsMax; i++)
+        for (int i = 0; i < page.CellCount && Defects.Count < DefectsMax; i++)
         {
             CheckKeyOverflow(page, i);
-            byte[]? childLowKey = i == 0 ? lowKey : KeyOf(page, i);
-            byte[]? childHighKey = i + 1 < page.Count ? KeyOf(page, i + 1) : highKey;
+            byte[]? childLowKey = i == 0 ? lowKey : TryReadKey(page, i);
+            byte[]? childHighKey = i + 1 < page.CellCount ? TryReadKey(page, i + 1) : highKey;
             long overflowCountBefore = _overflowCount;
             long childEntryCount = CheckPage(treeId, page.Child(i), page.Level - 1, childLowKey, childHighKey);
             if (childEntryCount != page.SubtreeEntryCount(i) && Defects.Count == 0)
                 Report($"page {page.PageNumber} counts {page.SubtreeEntryCount(i)} entries below slot {i} but there are {childEntryCount}");
-            if (page.HasNoOverflow(i) && _overflowCount > overflowCountBefore)
+            if (page.SubtreeHasNoOverflow(i) && _overflowCount > overflowCountBefore)
                 Report($"page {page.PageNumber} marks the subtree at slot {i} as having no overflow pages, but it has some");
             count += childEntryCount;
         }
         return count;
     }
 
-    private void CheckOrder(NodePage page, uint pageNumber, byte[]? lowKey, byte[]? highKey)
+    private void CheckKeyOrder(NodePage page, uint pageNumber, byte[]? lowKey, byte[]? highKey)
     {
         byte[]? previousKey = lowKey;
         bool isFirstKey = true;
-        for (int i = page.IsLeaf ? 0 : 1; i < page.Count; i++)
+        for (int i = page.IsLeaf ? 0 : 1; i < page.CellCount; i++)
         {
-            if (KeyOf(page, i) is not byte[] key)
+            if (TryReadKey(page, i) is not byte[] key)
                 continue;
             int comparison = previousKey is null ? 1 : key.AsSpan().SequenceCompareTo(previousKey);
             if (comparison < 0 || (comparison == 0 && !isFirstKey) || (highKey is not null && key.AsSpan().SequenceCompareTo(highKey) >= 0))
@@ -199,45 +200,45 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         _overflowCount++;
         uint overflowPageCount = overflow.PageCount(store.PageSizeBytes);
         for (uint i = 0; i < overflowPageCount && Defects.Count < DefectsMax; i++)
-            MarkReached(overflow.Page + i, $"{source} of page {ownerPage}");
+            MarkReached(overflow.FirstPageNumber + i, $"{source} of page {ownerPage}");
         uint runningChecksum = uint.MaxValue;
         try
         {
             for (long checkedBytes = 0; checkedBytes < overflow.Length; checkedBytes += _overflowBuffer.Length)
             {
                 Span<byte> chunk = _overflowBuffer.AsSpan(0, (int)Math.Min(_overflowBuffer.Length, overflow.Length - checkedBytes));
-                store.File.ReadUnchecked(store.File.OffsetOf(overflow.Page) + checkedBytes, chunk);
+                store.File.ReadUnchecked(store.File.OffsetOf(overflow.FirstPageNumber) + checkedBytes, chunk);
                 runningChecksum = PageChecksum.Append(runningChecksum, chunk);
             }
         }
-        catch (StorageException exception) when (IsUnreadable(exception))
+        catch (StorageException exception) when (IndicatesDamage(exception))
         {
             Report(exception.Message);
             return;
         }
         if (PageChecksum.Finish(runningChecksum) != overflow.Checksum)
-            Report(store.File.ReportCorruption(overflow.Page, $"{source} of page {ownerPage} fails its checksum").Message);
+            Report(store.File.ReportCorruption(overflow.FirstPageNumber, $"{source} of page {ownerPage} fails its checksum").Message);
     }
 
     // Loads a page from the file, or from memory if it has not been written yet.
-    private byte[]? Load(PagePointer pointer)
+    private byte[]? TryLoadPage(PagePointer pointer)
     {
-        byte[] bytes = _buffer.AsSpan().ToArray();
+        byte[] bytes = _pageBuffer.AsSpan().ToArray();
         reader.Pin();
         try
         {
-            if (store.Cache.Checksums.NeedsWriting(pointer.Page))
+            if (store.Cache.PendingChecksums.NeedsCheckpointWrite(pointer.PageNumber))
                 new ReadOnlySpan<byte>(reader.Get(pointer).Start, bytes.Length).CopyTo(bytes);
             else
-                store.File.Read(pointer.Page, store.Cache.Checksums.ChecksumOf(pointer), bytes);
+                store.File.Read(pointer.PageNumber, store.Cache.PendingChecksums.ChecksumOf(pointer), bytes);
             fixed (byte* address = bytes)
             {
-                if (new NodePage(address).Validate(pointer.Page, bytes.Length) is not string defect)
+                if (new NodePage(address).Validate(pointer.PageNumber, bytes.Length) is not string defect)
                     return bytes;
-                Report(store.File.ReportCorruption(pointer.Page, defect).Message);
+                Report(store.File.ReportCorruption(pointer.PageNumber, defect).Message);
             }
         }
-        catch (StorageException exception) when (IsUnreadable(exception))
+        catch (StorageException exception) when (IndicatesDamage(exception))
         {
             Report(exception.Message);
         }
@@ -249,18 +250,18 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     }
 
     // Returns a key, or null if its overflow run is unreadable. The check of the run reports that defect.
-    private byte[]? KeyOf(NodePage page, int index)
+    private byte[]? TryReadKey(NodePage page, int index)
     {
         try
         {
             return page.Key(index, store.File);
         }
-        catch (StorageException exception) when (IsUnreadable(exception))
+        catch (StorageException exception) when (IndicatesDamage(exception))
         {
             return null;
         }
     }
 
     // Whether an exception indicates damage. A full cache or a failed store does not.
-    private static bool IsUnreadable(StorageException exception) => exception is StorageCorruptException or StorageIoException;
+    private static bool IndicatesDamage(StorageException exception) => exception is StorageCorruptException or StorageIoException;
 }

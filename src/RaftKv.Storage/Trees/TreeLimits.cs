@@ -11,14 +11,14 @@ internal static class TreeLimits
     /// <summary>Bytes of a long key in its cell, for the smallest page size.</summary>
     public const int LongKeyInlineBytesMin = PageFile.PageSizeMin / 16;
 
-    private const int ValueBytesMin = 64;
+    private const int InlineValueCapacityMin = 64;
 
     /// <summary>The maximum combined size of a key and its value in a cell.</summary>
     public static int CellBytesMax(int pageSizeBytes) => (pageSizeBytes - NodePage.HeaderBytes) / 4 - NodePage.SlotBytes - 8;
 
     /// <summary>Returns the length of the longest key that is stored fully inline.</summary>
     public static int InlineKeyBytesMax(int pageSizeBytes)
-        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellHeaderBytes - OverflowReference.SizeBytes - ValueBytesMin;
+        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellHeaderBytes - OverflowReference.SizeBytes - InlineValueCapacityMin;
 
     /// <summary>How many bytes of a longer key are in its cell.</summary>
     public static int LongKeyInlineBytes(int pageSizeBytes) => pageSizeBytes / 16;

@@ -14,7 +14,7 @@ internal sealed class TreeStore : IDisposable
     {
         Pages = pages;
         Writer = new TreeWriter(PageSizeBytes);
-        Shrinker = new TreeShrinker(pages, Writer.Path);
+        Shrinker = new TreeFileShrinker(pages, Writer.Path);
         _checkpointer = new Checkpointer(pages, _writeLock, Shrinker, meta, freeListPages);
     }
 
@@ -30,24 +30,24 @@ internal sealed class TreeStore : IDisposable
 
     public int PageSizeBytes => Pages.PageSizeBytes;
 
-    public TreeState CurrentState => Pages.CurrentState;
+    public CommittedTreeState CurrentState => Pages.CurrentState;
 
     /// <inheritdoc cref="Checkpointer.LastCheckpoint"/>
     public MetaPage LastCheckpoint => _checkpointer.LastCheckpoint;
 
     /// <inheritdoc cref="Checkpointer.PendingReplayCost"/>
-    public ReplayCost PendingReplayCost => _checkpointer.PendingReplayCost;
+    public CrashReplayCost PendingReplayCost => _checkpointer.PendingReplayCost;
 
     public TreeWriter Writer { get; }
 
-    public TreeShrinker Shrinker { get; }
+    public TreeFileShrinker Shrinker { get; }
 
     /// <summary>Opens the store of a directory, making an empty one when there is none.</summary>
     public static TreeStore Open(IStorageDirectory directory, string name, int pageSizeBytes, long cacheBytes, long reserveBytes = 0,
         bool writesInBackground = false)
     {
         if (!directory.Exists(name))
-            StoreFile.Create(directory, name, pageSizeBytes);
+            StoreFileMetaPages.CreateEmptyStoreFile(directory, name, pageSizeBytes);
         return OpenExisting(directory, name, cacheBytes, reserveBytes, writesInBackground);
     }
 
@@ -58,7 +58,7 @@ internal sealed class TreeStore : IDisposable
         IStorageFile file = directory.Open(name);
         try
         {
-            MetaPage meta = StoreFile.ReadMeta(file);
+            MetaPage meta = StoreFileMetaPages.ReadNewestValidMeta(file);
             var pageFile = new PageFile(file, meta.PageSizeBytes);
             var freeListPages = new List<uint>();
             PageBitmap freePages = FreeListCodec.Read(pageFile, meta, freeListPages);
@@ -72,7 +72,7 @@ internal sealed class TreeStore : IDisposable
     }
 
     /// <summary>Begins a read of the current root. <see cref="EndRead"/> ends it.</summary>
-    public PageReader BeginRead(out TreeState state)
+    public PageReader BeginRead(out CommittedTreeState state)
     {
         ReaderSlot slot = RegisterReader(out state);
         return EnsureOpen(new PageReader(Cache, Pages.Readers, slot));
@@ -81,15 +81,15 @@ internal sealed class TreeStore : IDisposable
     /// <summary>
     /// Like <see cref="BeginRead"/>, for a single lookup. The reader belongs to the slot and is reused, so it must not escape the call.
     /// </summary>
-    public PageReader BeginLookup(out TreeState state)
+    public PageReader BeginSingleLookup(out CommittedTreeState state)
     {
         ReaderSlot slot = RegisterReader(out state);
         PageReader reader = slot.LookupReader ??= new PageReader(Cache, Pages.Readers, slot);
-        reader.Begin();
+        reader.ResetForNewOwner();
         return EnsureOpen(reader);
     }
 
-    private ReaderSlot RegisterReader(out TreeState state)
+    private ReaderSlot RegisterReader(out CommittedTreeState state)
     {
         ObjectDisposedException.ThrowIf(Pages.IsClosed, this);
         ReaderSlot slot = Pages.Readers.Acquire();
@@ -112,15 +112,15 @@ internal sealed class TreeStore : IDisposable
 
     public void EndRead(PageReader reader)
     {
-        reader.End();
+        reader.ReleaseSlot();
         if (Pages.IsClosed)
             FreeMemoryWhenUnused();
     }
 
     /// <summary>Begins a read with a consistent root, set of free pages and set of free list pages. A page in none of them has leaked.</summary>
-    public PageReader BeginCheck(out TreeState state, out PageBitmap freePages, out IReadOnlyList<uint> freeListPages)
+    public PageReader BeginIntegrityCheckRead(out CommittedTreeState state, out PageBitmap freePages, out IReadOnlyList<uint> freeListPages)
     {
-        _checkpointer.Suspend();
+        _checkpointer.SuspendWritesAndCheckpoints();
         try
         {
             freePages = FreeList.GetFreePagesForCheckpoint();
@@ -133,14 +133,14 @@ internal sealed class TreeStore : IDisposable
         }
         finally
         {
-            _checkpointer.Resume();
+            _checkpointer.ResumeWritesAndCheckpoints();
         }
     }
 
     /// <summary>Pins the last durable checkpoint, so that none of its pages is overwritten until <see cref="EndRead"/>.</summary>
     public PageReader BeginBackup(out MetaPage meta)
     {
-        _checkpointer.Suspend();
+        _checkpointer.SuspendWritesAndCheckpoints();
         try
         {
             ObjectDisposedException.ThrowIf(Pages.IsClosed, this);
@@ -151,7 +151,7 @@ internal sealed class TreeStore : IDisposable
         }
         finally
         {
-            _checkpointer.Resume();
+            _checkpointer.ResumeWritesAndCheckpoints();
         }
     }
 
@@ -172,14 +172,14 @@ internal sealed class TreeStore : IDisposable
         }
     }
 
-    /// <inheritdoc cref="FileSpaceAllocator.KeepHeadroom"/>
-    public bool KeepHeadroom()
+    /// <inheritdoc cref="FileSpaceAllocator.TryPreallocateHeadroom"/>
+    public bool TryPreallocateHeadroom()
     {
         _writeLock.Enter();
         try
         {
             Pages.ThrowIfUnusable();
-            return SpaceAllocator.KeepHeadroom();
+            return SpaceAllocator.TryPreallocateHeadroom();
         }
         finally
         {
@@ -197,9 +197,9 @@ internal sealed class TreeStore : IDisposable
         if (Pages.CheckpointingTransactionId != 0)
         {
             Pages.WriterPageReader.Pin();
-            Cache.Checksums.FillChildChecksums(transaction.BranchesNeedingChecksums);
+            Cache.PendingChecksums.FillChildChecksums(transaction.BranchesNeedingChecksums);
         }
-        Pages.Publish(new TreeState(transaction.Id, transaction.Trees, transaction.MetaFields));
+        Pages.Publish(new CommittedTreeState(transaction.Id, transaction.Trees, transaction.MetaFields));
         FreeList.AddFreedPages(transaction.Id, transaction.FreedVolatilePages, inCheckpoint: false);
         FreeList.AddShortLivedPages(
             transaction.Id, transaction.FreedShortLivedPages, transaction.OldestShortLivedPageTransactionId, inCheckpoint: false);
@@ -219,30 +219,30 @@ internal sealed class TreeStore : IDisposable
         Pages.Spiller.WaitForWrites();
         Cache.Discard(transaction.CreatedPages);
         foreach (uint page in transaction.CreatedPages)
-            FreeList.Return(page);
+            FreeList.ReturnUnpublishedPage(page);
         _writeLock.Leave();
     }
 
     /// <inheritdoc cref="Checkpointer.Checkpoint"/>
     public void Checkpoint() => _checkpointer.Checkpoint();
 
-    /// <inheritdoc cref="Checkpointer.Throttle"/>
-    public void Throttle(long bytesMax) => _checkpointer.Throttle(bytesMax);
+    /// <inheritdoc cref="Checkpointer.ThrottleWriter"/>
+    public void ThrottleWriter(long bytesMax) => _checkpointer.ThrottleWriter(bytesMax);
 
     /// <inheritdoc cref="StoreWriteLock.YieldToWaiter"/>
-    public void YieldToWaiter() => _writeLock.YieldToWaiter();
+    public void YieldToWriteLockWaiter() => _writeLock.YieldToWaiter();
 
     /// <summary>Closes the store without a checkpoint. The memory is freed when the last reader ends.</summary>
     public void Dispose()
     {
-        _checkpointer.Suspend();
+        _checkpointer.SuspendWritesAndCheckpoints();
         if (!Pages.IsClosed)
         {
             Pages.Dispose();
             _checkpointer.Dispose();
             Writer.Dispose();
         }
-        _checkpointer.Resume();
+        _checkpointer.ResumeWritesAndCheckpoints();
         // Either a reader that ends now sees that the store is closed, or this thread sees that the reader ended. The process-wide barrier saves the
         // readers a fence.
         Interlocked.MemoryBarrierProcessWide();
@@ -251,7 +251,7 @@ internal sealed class TreeStore : IDisposable
 
     private void FreeMemoryWhenUnused()
     {
-        if (Pages.Readers.Count() > 0)
+        if (Pages.Readers.CountTakenSlots() > 0)
             return;
         Cache.Dispose();
         File.Dispose();

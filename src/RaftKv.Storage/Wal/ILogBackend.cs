@@ -9,7 +9,7 @@ internal interface ILogBackend : IDisposable
 
     IReadOnlyList<long> GroupIds { get; }
 
-    bool HasRoom { get; }
+    bool HasDiskSpace { get; }
 
     bool IsLowOnSpace { get; }
 

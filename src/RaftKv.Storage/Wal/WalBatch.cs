@@ -14,14 +14,14 @@ public sealed class WalBatch
     private int _largestPayloadBytes;
 
     /// <summary>Whether nothing was added.</summary>
-    public bool IsEmpty => Count == 0;
+    public bool IsEmpty => RecordCount == 0;
 
     /// <summary>Bytes the batch takes in the log, headers included.</summary>
     public long Bytes => EncodedBytes;
 
     internal int EncodedBytes { get; private set; }
 
-    internal int Count { get; private set; }
+    internal int RecordCount { get; private set; }
 
     /// <summary>Whether the batch was appended, and has not changed since.</summary>
     internal bool IsDurable { get; set; }
@@ -31,7 +31,7 @@ public sealed class WalBatch
     /// <param name="state">
     /// The blob, which is copied. Keep it to a few kilobytes, because it stays in memory and is written to each new segment.
     /// </param>
-    public void SetState(long group, ReadOnlySpan<byte> state) => Add(RecordType.State, group, 0, 0, 0, state);
+    public void SetState(long group, ReadOnlySpan<byte> state) => Add(WalRecordType.State, group, 0, 0, 0, state);
 
     /// <summary>Adds an entry. If the index exists, the entry at that index and all later entries are replaced.</summary>
     /// <param name="group">The group, not negative.</param>
@@ -42,7 +42,7 @@ public sealed class WalBatch
     public void AddEntry(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(index);
-        Add(RecordType.Entry, group, index, tag, kind, payload);
+        Add(WalRecordType.Entry, group, index, tag, kind, payload);
     }
 
     /// <summary>Restores an entry that was lost to damage. It replaces only the entry at its index, and keeps the later entries.</summary>
@@ -54,13 +54,13 @@ public sealed class WalBatch
     public void AddRepair(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(index);
-        Add(RecordType.Repair, group, index, tag, kind, payload);
+        Add(WalRecordType.Repair, group, index, tag, kind, payload);
     }
 
     /// <summary>Empties the batch for reuse.</summary>
     public void Clear()
     {
-        Count = 0;
+        RecordCount = 0;
         IsDurable = false;
         EncodedBytes = 0;
         _largestPayloadBytes = 0;
@@ -69,7 +69,7 @@ public sealed class WalBatch
     }
 
     /// <summary>The encoded records followed by a zero header; checksums, chain and counters are still to be filled in.</summary>
-    internal Span<byte> EncodedWithTerminator => _buffer.AsSpan(0, EncodedBytes + RecordHeader.SizeBytes);
+    internal Span<byte> EncodedWithTerminator => _buffer.AsSpan(0, EncodedBytes + WalRecordHeader.SizeBytes);
 
     /// <summary>
     /// Compresses, in place, the entries of at least the threshold size that shrink by at least an eighth. Calling it again is cheap.
@@ -82,14 +82,14 @@ public sealed class WalBatch
         int writeOffset = 0;
         while (readOffset < EncodedBytes)
         {
-            RecordHeader header = RecordHeader.Read(_buffer.AsSpan(readOffset));
-            bool shouldTryCompression = header.Type is RecordType.Entry or RecordType.Repair && (header.Flags & RecordFlags.Compressed) == 0
+            WalRecordHeader header = WalRecordHeader.ReadUnchecked(_buffer.AsSpan(readOffset));
+            bool shouldTryCompression = header.Type is WalRecordType.Entry or WalRecordType.Repair && (header.Flags & WalRecordFlags.Compressed) == 0
                 && header.PayloadLength >= thresholdBytes;
             int size = header.RecordSize;
-            shouldTryCompression = shouldTryCompression && !LooksRandom(_buffer.AsSpan(readOffset + RecordHeader.SizeBytes, header.PayloadLength));
+            shouldTryCompression = shouldTryCompression && !LooksRandom(_buffer.AsSpan(readOffset + WalRecordHeader.SizeBytes, header.PayloadLength));
             int compressedLength = shouldTryCompression
                 ? codec.Compress(
-                    _buffer.AsSpan(readOffset + RecordHeader.SizeBytes, header.PayloadLength), GetCompressionBuffer(header.PayloadLength))
+                    _buffer.AsSpan(readOffset + WalRecordHeader.SizeBytes, header.PayloadLength), GetCompressionBuffer(header.PayloadLength))
                 : 0;
             if (compressedLength > 0)
                 header = ReplaceWithCompressed(writeOffset, header, _compressionBuffer.AsSpan(0, compressedLength));
@@ -101,25 +101,26 @@ public sealed class WalBatch
 
         EncodedBytes = writeOffset;
         _largestPayloadBytes = 0;
-        _buffer.AsSpan(EncodedBytes, RecordHeader.SizeBytes).Clear();
+        _buffer.AsSpan(EncodedBytes, WalRecordHeader.SizeBytes).Clear();
     }
 
     /// <summary>Adds a group's current bounds and state, for the start of a segment.</summary>
     internal void AddGroupStartRecord(WalGroupIndex group) =>
-        Add(RecordType.GroupStart, group.GroupId, group.FirstIndex - 1, group.LastIndex, 0, group.State, group.EntryCounter, group.StateCounter);
+        Add(WalRecordType.GroupStart, group.GroupId, group.FirstIndex - 1, group.LastIndex, 0, group.StateBlob, group.EntryWriteCount,
+            group.StateWriteCount);
 
     internal void Add(
-        RecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entryCounter = 0, uint stateCounter = 0)
+        WalRecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entryCounter = 0, uint stateCounter = 0)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(group);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(payload.Length, RecordHeader.PayloadBytesMax);
-        int size = RecordHeader.SizeOf(payload.Length);
-        Reserve(size);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(payload.Length, WalRecordHeader.PayloadBytesMax);
+        int size = WalRecordHeader.RecordBytesForPayload(payload.Length);
+        EnsureBufferSpace(size);
         Span<byte> record = _buffer.AsSpan(EncodedBytes, size);
-        Span<byte> storedPayload = record[RecordHeader.SizeBytes..];
+        Span<byte> storedPayload = record[WalRecordHeader.SizeBytes..];
         payload.CopyTo(storedPayload);
         storedPayload[payload.Length..].Clear();
-        RecordHeader header = new()
+        WalRecordHeader header = new()
         {
             Type = type,
             GroupId = group,
@@ -129,15 +130,15 @@ public sealed class WalBatch
             PayloadLength = payload.Length,
             UncompressedLength = payload.Length,
             PayloadChecksum = Crc32C.Compute(storedPayload),
-            EntryCounter = entryCounter,
-            StateCounter = stateCounter,
+            EntryWriteCount = entryCounter,
+            StateWriteCount = stateCounter,
         };
-        header.Write(record);
+        header.WriteWithoutChecksum(record);
         EncodedBytes += size;
-        Count++;
+        RecordCount++;
         IsDurable = false;
         _largestPayloadBytes = Math.Max(_largestPayloadBytes, payload.Length);
-        _buffer.AsSpan(EncodedBytes, RecordHeader.SizeBytes).Clear();
+        _buffer.AsSpan(EncodedBytes, WalRecordHeader.SizeBytes).Clear();
     }
 
     /// <summary>Whether the byte values in a sample of the payload are about uniformly distributed, as in encrypted or compressed data.</summary>
@@ -173,20 +174,20 @@ public sealed class WalBatch
         return _compressionBuffer.AsSpan(0, compressedBytesMax);
     }
 
-    private RecordHeader ReplaceWithCompressed(int offset, RecordHeader header, ReadOnlySpan<byte> compressed)
+    private WalRecordHeader ReplaceWithCompressed(int offset, WalRecordHeader header, ReadOnlySpan<byte> compressed)
     {
-        header = header with { PayloadLength = compressed.Length, Flags = header.Flags | RecordFlags.Compressed };
-        Span<byte> storedPayload = _buffer.AsSpan(offset + RecordHeader.SizeBytes, header.RecordSize - RecordHeader.SizeBytes);
+        header = header with { PayloadLength = compressed.Length, Flags = header.Flags | WalRecordFlags.Compressed };
+        Span<byte> storedPayload = _buffer.AsSpan(offset + WalRecordHeader.SizeBytes, header.RecordSize - WalRecordHeader.SizeBytes);
         compressed.CopyTo(storedPayload);
         storedPayload[compressed.Length..].Clear();
         header = header with { PayloadChecksum = Crc32C.Compute(storedPayload) };
-        header.Write(_buffer.AsSpan(offset));
+        header.WriteWithoutChecksum(_buffer.AsSpan(offset));
         return header;
     }
 
-    private void Reserve(int size)
+    private void EnsureBufferSpace(int size)
     {
-        long neededBytes = (long)EncodedBytes + size + RecordHeader.SizeBytes;
+        long neededBytes = (long)EncodedBytes + size + WalRecordHeader.SizeBytes;
         if (neededBytes <= _buffer.Length)
             return;
         if (neededBytes > Array.MaxLength)

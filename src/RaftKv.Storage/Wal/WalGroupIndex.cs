@@ -1,7 +1,7 @@
 namespace RaftKv.Storage.Wal;
 
 /// <summary>The location of an entry in a segment.</summary>
-internal readonly record struct EntryLocation(Segment Segment, long Offset, int Length)
+internal readonly record struct EntryLocation(WalSegment Segment, long Offset, int PayloadLength)
 {
     /// <summary>The length that marks an entry lost to damage. The offset is then where the loss was detected.</summary>
     public const int LostEntryLength = -1;
@@ -13,7 +13,7 @@ internal readonly record struct EntryLocation(Segment Segment, long Offset, int 
 /// </summary>
 internal sealed class WalGroupIndex(long groupId)
 {
-    private readonly List<Extent> _extents = [];
+    private readonly List<SegmentEntryRange> _segmentEntryRanges = [];
     private readonly List<(long FirstIndex, long Tag)> _tagRuns = [];
 
     public long GroupId => groupId;
@@ -22,25 +22,25 @@ internal sealed class WalGroupIndex(long groupId)
 
     public long LastIndex { get; private set; }
 
-    public byte[] State { get; set; } = [];
+    public byte[] StateBlob { get; set; } = [];
 
-    public uint EntryCounter { get; set; }
+    public uint EntryWriteCount { get; set; }
 
-    public uint StateCounter { get; set; }
+    public uint StateWriteCount { get; set; }
 
     /// <summary>Whether a release has not been written to the log yet.</summary>
     public bool HasUnwrittenRelease { get; set; }
 
     /// <summary>Whether the group exists only because of a release that has not been written yet.</summary>
-    public bool HasOnlyUnwrittenRelease => HasUnwrittenRelease && EntryCounter == 0 && StateCounter == 0;
+    public bool HasOnlyUnwrittenRelease => HasUnwrittenRelease && EntryWriteCount == 0 && StateWriteCount == 0;
 
     /// <summary>The oldest segment that recovery needs in order to find this group's entries, or the maximum value if the group has none.</summary>
-    public long OldestSegment
+    public long OldestNeededSegment
     {
         get
         {
             long oldestSequence = long.MaxValue;
-            foreach (Extent extent in _extents)
+            foreach (SegmentEntryRange extent in _segmentEntryRanges)
                 oldestSequence = Math.Min(oldestSequence, extent.OldestNeededSegment);
             return oldestSequence;
         }
@@ -49,36 +49,36 @@ internal sealed class WalGroupIndex(long groupId)
     public bool IsEmpty => LastIndex < FirstIndex;
 
     /// <summary>The size of the entries' records.</summary>
-    public long StoredBytes => _extents.Sum(static extent => extent.Bytes);
+    public long StoredBytes => _segmentEntryRanges.Sum(static extent => extent.RecordBytes);
 
     /// <summary>Returns the entries' locations, for use outside the log's lock.</summary>
     public WalGroupIndex CopyLocations()
     {
         WalGroupIndex copy = new(groupId) { FirstIndex = FirstIndex, LastIndex = LastIndex };
-        copy._extents.AddRange(_extents.Select(static extent => extent.Slice(extent.FirstIndex, extent.LastIndex)));
+        copy._segmentEntryRanges.AddRange(_segmentEntryRanges.Select(static extent => extent.Slice(extent.FirstIndex, extent.LastIndex)));
         return copy;
     }
 
     /// <summary>Switches to durable copies of all entries. Entries that were released while they were copied stay released.</summary>
     public void AdoptLocationsFrom(WalGroupIndex copy)
     {
-        EntryCounter += (uint)(copy.LastIndex - copy.FirstIndex + 1);
+        EntryWriteCount += (uint)(copy.LastIndex - copy.FirstIndex + 1);
         copy.ReleaseThrough(FirstIndex - 1);
         Invariant.Check(copy.FirstIndex == FirstIndex && copy.LastIndex == LastIndex);
-        _extents.Clear();
-        _extents.AddRange(copy._extents);
+        _segmentEntryRanges.Clear();
+        _segmentEntryRanges.AddRange(copy._segmentEntryRanges);
     }
 
     /// <summary>Forgets all entries; the next one has the index after <paramref name="lastIndex"/>.</summary>
-    public void Reset(long lastIndex)
+    public void ResetToEmptyAfter(long lastIndex)
     {
-        _extents.Clear();
+        _segmentEntryRanges.Clear();
         _tagRuns.Clear();
         FirstIndex = lastIndex + 1;
         LastIndex = lastIndex;
     }
 
-    public void Add(Segment segment, long index, long tag, long offset, int length) =>
+    public void Add(WalSegment segment, long index, long tag, long offset, int length) =>
         Add(segment, index, tag, offset, length, segment.Header.Sequence);
 
     /// <summary>Adds an entry that is lost.</summary>
@@ -86,37 +86,38 @@ internal sealed class WalGroupIndex(long groupId)
     /// <param name="index">The entry's index.</param>
     /// <param name="offset">The offset at which the loss was detected.</param>
     /// <param name="oldestNeededSegment">The oldest segment that recovery needs in order to detect the loss again.</param>
-    public void AddLostEntry(Segment segment, long index, long offset, long oldestNeededSegment) =>
+    public void AddLostEntry(WalSegment segment, long index, long offset, long oldestNeededSegment) =>
         Add(segment, index, WriteAheadLog.UnknownTag, offset, EntryLocation.LostEntryLength, oldestNeededSegment);
 
-    private void Add(Segment segment, long index, long tag, long offset, int length, long oldestNeededSegment)
+    private void Add(WalSegment segment, long index, long tag, long offset, int length, long oldestNeededSegment)
     {
         if (IsEmpty && index > LastIndex)
-            Reset(index - 1);
+            ResetToEmptyAfter(index - 1);
         Invariant.Check(index >= FirstIndex && index <= LastIndex + 1);
         if (index <= LastIndex)
             TruncateFrom(index);
-        if (_extents.Count == 0 || _extents[^1].Segment != segment || _extents[^1].OldestNeededSegment != oldestNeededSegment)
-            _extents.Add(new Extent(segment, index, oldestNeededSegment));
-        _extents[^1].Append(offset, length);
+        if (_segmentEntryRanges.Count == 0 || _segmentEntryRanges[^1].Segment != segment
+            || _segmentEntryRanges[^1].OldestNeededSegment != oldestNeededSegment)
+            _segmentEntryRanges.Add(new SegmentEntryRange(segment, index, oldestNeededSegment));
+        _segmentEntryRanges[^1].Append(offset, length);
         if (_tagRuns.Count == 0 || _tagRuns[^1].Tag != tag)
             _tagRuns.Add((index, tag));
         LastIndex = index;
     }
 
     /// <summary>Moves one entry to a new location, and keeps all other entries. It does nothing if the entry no longer exists.</summary>
-    public void Replace(Segment segment, long index, long tag, long offset, int length)
+    public void ReplaceEntryLocation(WalSegment segment, long index, long tag, long offset, int length)
     {
         if (index < FirstIndex || index > LastIndex)
             return;
-        int position = _extents.FindIndex(extent => extent.LastIndex >= index);
-        Extent original = _extents[position];
+        int position = _segmentEntryRanges.FindIndex(extent => extent.LastIndex >= index);
+        SegmentEntryRange original = _segmentEntryRanges[position];
         // A repair record does not create an entry, so recovery still needs the segment of the original.
-        Extent repaired = new(segment, index, original.OldestNeededSegment);
+        SegmentEntryRange repaired = new(segment, index, original.OldestNeededSegment);
         repaired.Append(offset, length);
-        Extent[] parts = [original.Slice(original.FirstIndex, index - 1), repaired, original.Slice(index + 1, original.LastIndex)];
-        _extents.RemoveAt(position);
-        _extents.InsertRange(position, parts.Where(part => part.LastIndex >= part.FirstIndex));
+        SegmentEntryRange[] parts = [original.Slice(original.FirstIndex, index - 1), repaired, original.Slice(index + 1, original.LastIndex)];
+        _segmentEntryRanges.RemoveAt(position);
+        _segmentEntryRanges.InsertRange(position, parts.Where(part => part.LastIndex >= part.FirstIndex));
         ReplaceTag(index, tag);
     }
 
@@ -126,14 +127,14 @@ internal sealed class WalGroupIndex(long groupId)
             return;
         if (index >= LastIndex)
         {
-            Reset(index);
+            ResetToEmptyAfter(index);
             return;
         }
 
         FirstIndex = index + 1;
-        while (_extents[0].LastIndex < FirstIndex)
-            _extents.RemoveAt(0);
-        _extents[0].DropBefore(FirstIndex);
+        while (_segmentEntryRanges[0].LastIndex < FirstIndex)
+            _segmentEntryRanges.RemoveAt(0);
+        _segmentEntryRanges[0].DropBefore(FirstIndex);
         int firstKeptRun = _tagRuns.Count - 1;
         while (_tagRuns[firstKeptRun].FirstIndex > FirstIndex)
             firstKeptRun--;
@@ -143,17 +144,17 @@ internal sealed class WalGroupIndex(long groupId)
     public EntryLocation Locate(long index)
     {
         int low = 0;
-        int high = _extents.Count - 1;
+        int high = _segmentEntryRanges.Count - 1;
         while (low < high)
         {
             int middle = (low + high + 1) / 2;
-            if (_extents[middle].FirstIndex <= index)
+            if (_segmentEntryRanges[middle].FirstIndex <= index)
                 low = middle;
             else
                 high = middle - 1;
         }
 
-        return _extents[low].Locate(index);
+        return _segmentEntryRanges[low].Locate(index);
     }
 
     public long TagAt(long index)
@@ -201,27 +202,27 @@ internal sealed class WalGroupIndex(long groupId)
 
     private void TruncateFrom(long index)
     {
-        while (_extents.Count > 0 && _extents[^1].FirstIndex >= index)
-            _extents.RemoveAt(_extents.Count - 1);
-        if (_extents.Count > 0)
-            _extents[^1].TruncateFrom(index);
+        while (_segmentEntryRanges.Count > 0 && _segmentEntryRanges[^1].FirstIndex >= index)
+            _segmentEntryRanges.RemoveAt(_segmentEntryRanges.Count - 1);
+        if (_segmentEntryRanges.Count > 0)
+            _segmentEntryRanges[^1].TruncateFrom(index);
         while (_tagRuns.Count > 0 && _tagRuns[^1].FirstIndex >= index)
             _tagRuns.RemoveAt(_tagRuns.Count - 1);
         LastIndex = index - 1;
     }
 
     /// <summary>Consecutive entries in one segment.</summary>
-    private sealed class Extent(Segment segment, long firstIndex, long oldestNeededSegment)
+    private sealed class SegmentEntryRange(WalSegment segment, long firstIndex, long oldestNeededSegment)
     {
         // Locations are stored in blocks. Only the first block grows, so a short log needs little memory and a long log is never copied.
         private const int BlockShift = 10;
         private const int SlotsPerBlock = 1 << BlockShift;
 
-        private readonly List<(uint Offset, int Length)[]> _blocks = [new (uint, int)[4]];
+        private readonly List<(uint Offset, int Length)[]> _locationBlocks = [new (uint, int)[4]];
         private int _startSlot;
         private int _endSlot;
 
-        public Segment Segment => segment;
+        public WalSegment Segment => segment;
 
         /// <summary>The oldest segment that recovery needs in order to find these entries.</summary>
         public long OldestNeededSegment => oldestNeededSegment;
@@ -230,40 +231,40 @@ internal sealed class WalGroupIndex(long groupId)
 
         public long LastIndex => firstIndex + _endSlot - 1;
 
-        public long Bytes { get; private set; }
+        public long RecordBytes { get; private set; }
 
         public void Append(long offset, int length)
         {
             int blockIndex = _endSlot >> BlockShift;
-            if (blockIndex == _blocks.Count)
-                _blocks.Add(new (uint, int)[SlotsPerBlock]);
+            if (blockIndex == _locationBlocks.Count)
+                _locationBlocks.Add(new (uint, int)[SlotsPerBlock]);
             int slot = _endSlot & (SlotsPerBlock - 1);
-            (uint Offset, int Length)[] slots = _blocks[blockIndex];
+            (uint Offset, int Length)[] slots = _locationBlocks[blockIndex];
             if (slot == slots.Length)
             {
                 Array.Resize(ref slots, slots.Length * 2);
-                _blocks[blockIndex] = slots;
+                _locationBlocks[blockIndex] = slots;
             }
-            slots[slot] = ((uint)(offset / RecordHeader.AlignmentBytes), length);
+            slots[slot] = ((uint)(offset / WalRecordHeader.AlignmentBytes), length);
             _endSlot++;
-            Bytes += SizeOf(length);
+            RecordBytes += RecordBytesForPayload(length);
         }
 
         public EntryLocation Locate(long index)
         {
             int slot = (int)(index - firstIndex);
-            (uint offset, int length) = _blocks[slot >> BlockShift][slot & (SlotsPerBlock - 1)];
-            return new EntryLocation(segment, (long)offset * RecordHeader.AlignmentBytes, length);
+            (uint offset, int length) = _locationBlocks[slot >> BlockShift][slot & (SlotsPerBlock - 1)];
+            return new EntryLocation(segment, (long)offset * WalRecordHeader.AlignmentBytes, length);
         }
 
         /// <summary>Copies a range of the entries. The copy is empty if the last index is before the first.</summary>
-        public Extent Slice(long first, long last)
+        public SegmentEntryRange Slice(long first, long last)
         {
-            Extent slice = new(segment, first, oldestNeededSegment);
+            SegmentEntryRange slice = new(segment, first, oldestNeededSegment);
             for (long index = first; index <= last; index++)
             {
                 EntryLocation location = Locate(index);
-                slice.Append(location.Offset, location.Length);
+                slice.Append(location.Offset, location.PayloadLength);
             }
 
             return slice;
@@ -275,7 +276,7 @@ internal sealed class WalGroupIndex(long groupId)
             SubtractEntryBytes(FirstIndex, index - 1);
             _startSlot = Math.Max(_startSlot, (int)(index - firstIndex));
             for (int blockIndex = firstBlock; blockIndex < _startSlot >> BlockShift; blockIndex++)
-                _blocks[blockIndex] = [];
+                _locationBlocks[blockIndex] = [];
         }
 
         public void TruncateFrom(long index)
@@ -284,12 +285,12 @@ internal sealed class WalGroupIndex(long groupId)
             _endSlot = Math.Min(_endSlot, (int)(index - firstIndex));
         }
 
-        private static int SizeOf(int length) => RecordHeader.SizeOf(Math.Max(length, 0));
+        private static int RecordBytesForPayload(int length) => WalRecordHeader.RecordBytesForPayload(Math.Max(length, 0));
 
         private void SubtractEntryBytes(long first, long last)
         {
             for (long index = first; index <= last; index++)
-                Bytes -= SizeOf(Locate(index).Length);
+                RecordBytes -= RecordBytesForPayload(Locate(index).PayloadLength);
         }
     }
 }

@@ -16,18 +16,18 @@ public static class WalInspector
         using LogRecoveryReader reader = new(directory, readsAhead: false);
         if (reader.IsNewLog)
             return new WalVerification([], [], null, []);
-        reader.Read(progress);
+        reader.ReadAndReplaySegments(progress);
         List<WalSegmentInfo> segments = [];
         for (int i = 0; i < reader.Segments.Count; i++)
         {
-            SegmentHeader header = reader.Segments[i].Header;
-            SegmentScanResult scan = reader.Scans[i];
+            WalSegmentHeader header = reader.Segments[i].Header;
+            SegmentScanResult scan = reader.SegmentScanResults[i];
             segments.Add(new WalSegmentInfo(
-                reader.Segments[i].Name, header.Sequence, header.FileBytes, scan.EndOffset, scan.Records.Count, scan.IsSealed));
+                reader.Segments[i].Name, header.Sequence, header.FileBytes, scan.NextRecordOffset, scan.Records.Count, scan.IsSealed));
         }
 
         WalGroupInfo[] groups =
-            [.. reader.Groups.Values.Select(group => new WalGroupInfo(group.GroupId, group.FirstIndex, group.LastIndex, group.State.Length))];
+            [.. reader.Groups.Values.Select(group => new WalGroupInfo(group.GroupId, group.FirstIndex, group.LastIndex, group.StateBlob.Length))];
         return new WalVerification(segments, groups, reader.TornTail, reader.Damage);
     }
 
@@ -38,7 +38,7 @@ public static class WalInspector
     public static IReadOnlyList<WalRecordInfo> Records(IStorageDirectory directory, string file)
     {
         ArgumentNullException.ThrowIfNull(directory);
-        if (!SegmentHeader.TryParseFileName(file, out long sequence))
+        if (!WalSegmentHeader.TryParseFileName(file, out long sequence))
             throw new ArgumentException($"'{file}' is not the name of a segment.", nameof(file));
         CandidateSegmentFile candidate = CandidateSegmentFile.Open(directory, file, sequence);
         using IStorageFile segmentFile = candidate.File;
@@ -49,7 +49,7 @@ public static class WalInspector
 
     private static WalRecordInfo Describe(ScannedRecord record)
     {
-        RecordHeader header = record.Header;
+        WalRecordHeader header = record.Header;
         return new WalRecordInfo(
             record.Offset, header.Type.ToString(), header.GroupId, header.Index, header.Tag, header.Kind, header.PayloadLength,
             header.UncompressedLength);

@@ -27,7 +27,7 @@ public sealed class WalOptions
     /// </summary>
     internal bool PreparesSegmentsInline { get; init; }
 
-    internal bool StartsThreads => PreparesAhead && !PreparesSegmentsInline;
+    internal bool UsesBackgroundThreads => PreparesAhead && !PreparesSegmentsInline;
 
     /// <summary>The maximum size of the waiting batches that are combined into one write.</summary>
     /// <value>Bytes; default 8 MiB; a single batch may be larger.</value>

@@ -33,7 +33,7 @@ public sealed class WriteAheadLog : IDisposable
     /// Whether the disk has space for the next segment. When it becomes false, half of the current segment is still free. Append less from then on,
     /// and release the entries that you do not need.
     /// </summary>
-    public bool HasRoom => _backend.HasRoom;
+    public bool HasRoom => _backend.HasDiskSpace;
 
     /// <summary>
     /// Whether the disk had space for fewer than two more segments when the newest one was prepared. It is an early warning, before
@@ -42,10 +42,10 @@ public sealed class WriteAheadLog : IDisposable
     internal bool IsLowOnSpace => _backend.IsLowOnSpace;
 
     /// <summary>Whether lost entries can be restored with <see cref="WalBatch.AddRepair"/>. It is false for an <see cref="ILogStore"/>.</summary>
-    public bool CanRepair => _backend is SegmentLog;
+    public bool CanRepair => _backend is SegmentFileLogBackend;
 
     /// <summary>The built-in log, whose groups share files. Null for an <see cref="ILogStore"/>, which frees each group's space separately.</summary>
-    internal SegmentLog? BuiltInLog => _backend as SegmentLog;
+    internal SegmentFileLogBackend? BuiltInLog => _backend as SegmentFileLogBackend;
 
     /// <summary>Opens the log in a directory, or creates it. An incomplete write from a crash is truncated.</summary>
     /// <param name="directory">The directory for the segment files. It must outlive the log. Other files in it are ignored.</param>
@@ -58,7 +58,7 @@ public sealed class WriteAheadLog : IDisposable
     {
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(options);
-        return new WriteAheadLog(SegmentLog.Open(directory, options));
+        return new WriteAheadLog(SegmentFileLogBackend.Open(directory, options));
     }
 
     /// <summary>Opens the log in a custom store, and reads every entry. <see cref="Recovery"/> reports any damage.</summary>
@@ -68,7 +68,7 @@ public sealed class WriteAheadLog : IDisposable
     public static WriteAheadLog? OpenExisting(ILogStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return LogStoreBackend.OpenExisting(store, markDirectory: null) is { } log ? new WriteAheadLog(log) : null;
+        return CustomLogStoreBackend.OpenExisting(store, markDirectory: null) is { } log ? new WriteAheadLog(log) : null;
     }
 
     /// <summary>Opens the log in a store, and also detects whether the store has lost its last flushes.</summary>
@@ -79,7 +79,7 @@ public sealed class WriteAheadLog : IDisposable
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(markDirectory);
-        return LogStoreBackend.OpenExisting(store, markDirectory) is { } log ? new WriteAheadLog(log) : null;
+        return CustomLogStoreBackend.OpenExisting(store, markDirectory) is { } log ? new WriteAheadLog(log) : null;
     }
 
     /// <summary>Durably creates an empty log in a custom store.</summary>
@@ -89,7 +89,7 @@ public sealed class WriteAheadLog : IDisposable
     public static void Create(ILogStore store, long identity)
     {
         ArgumentNullException.ThrowIfNull(store);
-        LogStoreBackend.Create(store, identity, source: null);
+        CustomLogStoreBackend.Create(store, identity, source: null);
     }
 
     /// <summary>
@@ -100,7 +100,7 @@ public sealed class WriteAheadLog : IDisposable
     public void CopyTo(ILogStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        LogStoreBackend.Create(store, Identity, _backend);
+        CustomLogStoreBackend.Create(store, Identity, _backend);
     }
 
     /// <summary>Appends a batch, and returns when it is durable. An empty batch returns immediately.</summary>

@@ -13,8 +13,8 @@ namespace RaftKv.Testing.Backups;
 /// <remarks>
 /// Its steps are clients' actions that begin with <c>backup</c>:
 /// <code>
-/// on seeks|streams [keys] members save backups, to a target whose streams can seek or not; see SimulatedBackupKeys
-/// target fault millis     see SimulatedBackupTarget.Fault
+/// on seeks|streams [keys] members save backups, to a target whose streams can seek or not; see SimulatedBackupEncryptionKeys
+/// target fault millis     see SimulatedBackupTarget.ActiveFaultName
 /// archive                 the target archives all full backups
 /// clock hours millis      the member's wall clock is wrong
 /// check [samples], drill  see RestoreChecker and DisasterRecoveryScenario.RunRestoreDrill
@@ -23,12 +23,12 @@ namespace RaftKv.Testing.Backups;
 /// </remarks>
 internal sealed class BackupWorkload
 {
-    private static readonly string[] TargetFaults = ["refuses", "hangs", "drops", "garbles", "throttles", "locks", "interrupts"];
+    private static readonly string[] BackupTargetFaultNames = ["refuses", "hangs", "drops", "garbles", "throttles", "locks", "interrupts"];
     private static readonly int[] ClockErrorHours = [2, 60 * 24, -2, -60 * 24];
 
     private readonly Workload _workload;
     private readonly SplittableRandom _random;
-    private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _counters = [];
+    private readonly SortedDictionary<NodeId, ReplicatedObject<ReplicatedCounterState>> _replicatedCounters = [];
     private int _activeFaultCount;
     private bool _areObjectsIntact = true;
 
@@ -36,23 +36,25 @@ internal sealed class BackupWorkload
     {
         (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
         DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        SimulatedBackupTarget target = new(workload.Cluster.Random.Fork("target")) { CanSeek = canSeek, Keys = new(keyMode) };
-        Environment = new BackupEnvironment(workload.Cluster, target, new ExpectedStateLedger(null, sessionsMax), start)
+        SimulatedBackupTarget target = new(workload.Cluster.Random.Fork("target")) { AreDownloadsSeekable = canSeek, Keys = new(keyMode) };
+        Environment = new SimulatedBackupEnvironment(workload.Cluster, target, new ExpectedStateLedger(null, sessionsMax), start)
         {
-            IsTrusted = node => workload.CreateTrustTracker(node).IsTrusted,
+            IsNodeStateTrusted = node => workload.CreateTrustTracker(node).IsTrusted,
         };
     }
 
-    public BackupEnvironment Environment { get; }
+    public SimulatedBackupEnvironment Environment { get; }
 
     /// <summary>Adds backup steps to some scenarios, mostly to those whose build supports backups from the start.</summary>
     public static Scenario AddBackupSteps(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("backups");
-        if (!random.Chance(scenario.Build == SimulatedBuilds.LastBuild ? 0.7 : 0.1))
+        if (!random.Chance(scenario.Build == SimulatedBuildCatalog.LastBuild ? 0.7 : 0.1))
             return scenario;
         SplittableRandom encryptionRandom = new SplittableRandom(scenario.Seed).Fork("encryption");
-        string keyMode = encryptionRandom.Chance(0.6) ? $" {SimulatedBackupKeys.Modes[encryptionRandom.Next(SimulatedBackupKeys.Modes.Count)]}" : "";
+        string keyMode = encryptionRandom.Chance(0.6)
+            ? $" {SimulatedBackupEncryptionKeys.EncryptionModes[encryptionRandom.Next(SimulatedBackupEncryptionKeys.EncryptionModes.Count)]}"
+            : "";
         List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}{keyMode}"), .. scenario.Steps];
         void AddRandomSteps(double perSecond, Func<FormattableString> nextAction)
         {
@@ -65,7 +67,8 @@ internal sealed class BackupWorkload
         double RandomRate(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
 
         AddRandomSteps(2 + (8 * random.NextDouble()), () => $"backup {BackupWorkloadActions.PickRandom(random)}");
-        AddRandomSteps(RandomRate(1), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
+        AddRandomSteps(
+            RandomRate(1), () => $"backup target {BackupTargetFaultNames[random.Next(BackupTargetFaultNames.Length)]} {100 + random.Next(1500)}");
         AddRandomSteps(RandomRate(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
         AddRandomSteps(RandomRate(2), () => $"compact {0}");
         AddRandomSteps(RandomRate(0.1), () => $"backup {"drill"}");
@@ -79,15 +82,15 @@ internal sealed class BackupWorkload
         switch (words)
         {
             case ["target", var fault, var millis]:
-                Environment.Target.Fault = fault;
-                ScheduleFaultEnd(millis, () => Environment.Target.Fault = null);
+                Environment.Target.ActiveFaultName = fault;
+                ScheduleFaultEnd(millis, () => Environment.Target.ActiveFaultName = null);
                 break;
             case ["clock", var hours, var millis]:
                 Environment.ClockOffsets[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
                 ScheduleFaultEnd(millis, () => Environment.ClockOffsets.Remove(node.Id));
                 break;
             case ["archive"]:
-                foreach (SimulatedBackupFile fullBackup in Environment.Target.Files.Values.Where(static file => file.Name is { IsFull: true }))
+                foreach (SimulatedBackupFile fullBackup in Environment.Target.Files.Values.Where(static file => file.Name is { IsFullBackup: true }))
                     Environment.Target.Archive(fullBackup);
                 break;
             case ["check"]:
@@ -107,18 +110,18 @@ internal sealed class BackupWorkload
     }
 
     /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
-    public void UpdateObjectIntegrity() => _areObjectsIntact &= Environment.Cluster.Nodes.All(Environment.IsTrusted);
+    public void UpdateObjectIntegrity() => _areObjectsIntact &= Environment.Cluster.Nodes.All(Environment.IsNodeStateTrusted);
 
     public void CloseCounter(NodeId member)
     {
-        if (_counters.Remove(member, out ReplicatedObject<CommandCounter>? counter))
+        if (_replicatedCounters.Remove(member, out ReplicatedObject<ReplicatedCounterState>? counter))
             counter.Dispose();
     }
 
     /// <summary>Whether everything is saved. That must happen some time after the last fault, if the cluster's format supports backups.</summary>
     public bool IsFullyBackedUp()
     {
-        if (Environment.Target.HasCorruptState || Environment.Cluster.Leader is not { IsWorking: true } leader
+        if (Environment.Target.HasBackupOfCorruptState || Environment.Cluster.Leader is not { IsWorking: true } leader
             || leader.Driver!.Status.Configuration.Identity == 0)
             return _activeFaultCount == 0;
         try
@@ -126,8 +129,8 @@ internal sealed class BackupWorkload
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
             BackupState state = BackupState.Read(view);
             Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
-            return _activeFaultCount == 0 && state is { LastFullBackup: { } fullBackup, Failure: null, HasMixedKeys: false }
-                && state.LastGoodRevision == view.Revision
+            return _activeFaultCount == 0 && state is { LastFullBackup: { } fullBackup, Failure: null, HasKeyChangedSinceFullBackup: false }
+                && state.LastSuccessRevision == view.Revision
                 && state.ErasedRevision >= Machine.ErasureRecord.Read(view).Revision
                 && Environment.Target.Files.GetValueOrDefault(fullBackup)?.IsArchived != true;
         }
@@ -139,7 +142,7 @@ internal sealed class BackupWorkload
     }
 
     /// <summary>Throws if the Restore property is violated.</summary>
-    public void Verify()
+    public void VerifyRestoreProperty()
     {
         if (!_workload.HasEverDiverged && Environment.Ledger.RevisionErasedBeforeBackup is { } revision)
             throw new SimulationException($"Restore: an erasure compacted revision {revision} before it was backed up.");
@@ -161,10 +164,10 @@ internal sealed class BackupWorkload
     private async Task WriteAsync(string action, SimulatedNode node, KeyValueStore store, SplittableRandom random)
     {
         ResponseTrustTracker trustTracker = _workload.CreateTrustTracker(node);
-        ReplicatedObject<CommandCounter> GetOrOpenCounter() =>
-            _counters.TryGetValue(node.Id, out ReplicatedObject<CommandCounter>? openCounter)
+        ReplicatedObject<ReplicatedCounterState> GetOrOpenCounter() =>
+            _replicatedCounters.TryGetValue(node.Id, out ReplicatedObject<ReplicatedCounterState>? openCounter)
                 ? openCounter
-                : _counters[node.Id] = CommandCounter.Open(store);
+                : _replicatedCounters[node.Id] = ReplicatedCounterState.Open(store);
         try
         {
             await BackupWorkloadActions.RunAsync(action, store, GetOrOpenCounter, random).InPlace();

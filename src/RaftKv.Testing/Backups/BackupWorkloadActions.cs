@@ -17,7 +17,8 @@ internal static class BackupWorkloadActions
 
     public static string PickRandom(SplittableRandom random) => ActionNames[random.Next(ActionNames.Length)];
 
-    public static async Task RunAsync(string action, KeyValueStore store, Func<ReplicatedObject<CommandCounter>> getCounter, SplittableRandom random)
+    public static async Task RunAsync(
+        string action, KeyValueStore store, Func<ReplicatedObject<ReplicatedCounterState>> getCounter, SplittableRandom random)
     {
         string randomNumberText = FormattableString.Invariant($"{random.Next(1000)}");
         switch (action)
@@ -46,7 +47,7 @@ internal static class BackupWorkloadActions
                     await store.Leases.RevokeAsync(lease).InPlace();
                 break;
             case "command":
-                await getCounter().ExecuteAsync(CommandCounter.IncrementCommand).InPlace();
+                await getCounter().ExecuteAsync(ReplicatedCounterState.IncrementCommand).InPlace();
                 break;
             case "snapshot":
                 await getCounter().SnapshotAsync().InPlace();

@@ -9,7 +9,8 @@ namespace RaftKv.Testing.Backups;
 /// cannot include, such as a rollback of its only directory to an older copy. Restore drills, wrong clocks, compactions and damage to the target are
 /// mixed in.
 /// </summary>
-internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnvironment, SplittableRandom random, bool areObjectsIntact) : IDisposable
+internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment originalEnvironment, SplittableRandom random, bool areObjectsIntact)
+    : IDisposable
 {
     private const int StepCount = 5;
     private const int BackupsUntilRepairMax = 4;
@@ -18,7 +19,7 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
     private static readonly string ClusterId = new KeyValueStoreOptions().ClusterId;
 
     private RestoredCluster? _currentCluster;
-    private bool _hasOtherHistory = originalEnvironment.Target.AllWrittenFiles.Exists(
+    private bool _hasOtherBackupHistory = originalEnvironment.Target.AllWrittenFiles.Exists(
         file => file.Ledger != originalEnvironment.Ledger || file.Name is null);
 
     private RestoredCluster CurrentCluster => _currentCluster!;
@@ -26,10 +27,11 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
     private RestoreChecker Checker => new(_currentCluster?.Environment ?? originalEnvironment, random);
 
     /// <summary>Restores a cluster's backups under another name, and lets the copy write and save to the same target.</summary>
-    public static void RunRestoreDrill(BackupEnvironment production, SplittableRandom random)
+    public static void RunRestoreDrill(SimulatedBackupEnvironment production, SplittableRandom random)
     {
         RestoreChecker checker = new(production, random);
-        if (production.Target is not { HasCorruptState: false, IsDamaged: false, Fault: null } || checker.OwnHistoryOptions is not { } ownOptions)
+        if (production.Target is not { HasBackupOfCorruptState: false, WasAnyFileDamaged: false, ActiveFaultName: null }
+            || checker.RestoreOptionsForThisCluster is not { } ownOptions)
             return;
         if (checker.BuildReport().Ranges.LastOrDefault(range => range.History == ownOptions.History) is not { } range)
             return;
@@ -44,17 +46,17 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
 
     public void Run()
     {
-        if (originalEnvironment.Target.HasCorruptState || Checker.OwnHistoryOptions is not { } ownOptions)
+        if (originalEnvironment.Target.HasBackupOfCorruptState || Checker.RestoreOptionsForThisCluster is not { } ownOptions)
             return;
         Restore(ownOptions);
         for (int step = 0; step < StepCount; step++)
         {
             RunStep(random.Next(7));
             CurrentCluster.WaitForBackup();
-            Checker.CheckLatestRestore(_hasOtherHistory);
+            Checker.CheckLatestRestore(_hasOtherBackupHistory);
         }
         if (random.Chance(0.1))
-            LockOneFile();
+            MakeOneFileUndeletable();
         Checker.CheckAll(sampleCount: 2);
         Checker.CheckRetentionWindow(fraction: 0.5);
         if (!CurrentCluster.HasGeneratedId && CurrentCluster.Store.HistoryMonitor.Policy.ReadLimitBytes() == 0)
@@ -70,7 +72,7 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
     {
         RestoreChecker checker = Checker;
         RestorePoint point = checker.FindRestorePoint(options);
-        if (!_hasOtherHistory && random.Chance(0.3))
+        if (!_hasOtherBackupHistory && random.Chance(0.3))
             LoseClusterBeforeFirstFullBackup(point);
         if (random.Chance(0.7) || point.Revision == 1)
         {
@@ -87,20 +89,20 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
         }
         checker.CompareWithLedger(point, CurrentCluster.Machine.Store);
         if (areObjectsIntact)
-            CurrentCluster.RunUntilComplete(CurrentCluster.CommandCounter.ExecuteAsync(CommandCounter.IncrementCommand).AsTask());
+            CurrentCluster.RunUntilComplete(CurrentCluster.ReplicatedCounter.ExecuteAsync(ReplicatedCounterState.IncrementCommand).AsTask());
         CurrentCluster.WaitForBackup();
     }
 
     // Loses a restored cluster after it has saved changes, but before its first full backup. A restore must then still choose the original history.
     private void LoseClusterBeforeFirstFullBackup(RestorePoint point)
     {
-        originalEnvironment.Target.Fault = "interrupts";
+        originalEnvironment.Target.ActiveFaultName = "interrupts";
         using (RestoredCluster shortLivedCluster = RestoredCluster.FromRestorePoint(ClusterId, point, originalEnvironment, random))
         {
             KeyValueStore store = shortLivedCluster.Store;
             shortLivedCluster.Environment.Cluster.RunUntil(() => store.BackupStatus!.Failure is not null);
         }
-        originalEnvironment.Target.Fault = null;
+        originalEnvironment.Target.ActiveFaultName = null;
         BackupFileName restorePointFile = Checker.FindRestorePoint(new RestoreOptions { Target = originalEnvironment.Target }).LastChangeFile;
         if (restorePointFile != point.LastChangeFile)
         {
@@ -111,13 +113,13 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
     }
 
     // The target refuses to delete one file. All older files must still be deleted, and only the deletion may be reported as failing.
-    private void LockOneFile()
+    private void MakeOneFileUndeletable()
     {
-        BackupFileName newestFileName = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).LastChangeFile;
+        BackupFileName newestFileName = Checker.FindRestorePoint(Checker.RestoreOptionsForThisCluster!).LastChangeFile;
         SimulatedBackupFile lockedFile = originalEnvironment.Target.Files[newestFileName];
         SimulatedBackupFile[] otherFiles =
             [.. originalEnvironment.Target.Files.Values.Where(file => file != lockedFile && file.Name?.HistoryId == newestFileName.HistoryId)];
-        lockedFile.IsLocked = true;
+        lockedFile.IsUndeletable = true;
         for (int backupCount = 0; CurrentCluster.Store.BackupStatus!.PruningFailure is null
             || otherFiles.Any(originalEnvironment.Target.Files.ContainsValue); backupCount++)
         {
@@ -153,7 +155,7 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
             case 3:
                 CurrentCluster.WaitForBackup();
                 RunRestoreDrill(CurrentCluster.Environment, random);
-                _hasOtherHistory = true;
+                _hasOtherBackupHistory = true;
                 break;
             case 4:
                 DamageNewestFile();
@@ -162,7 +164,7 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
                 StopCleanly();
                 break;
             default:
-                CurrentCluster.Restart();
+                CurrentCluster.CutPowerAndRestart();
                 break;
         }
     }
@@ -181,7 +183,7 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
             string action = BackupWorkloadActions.PickRandom(random);
             if (areObjectsIntact || action is not ("command" or "snapshot"))
                 CurrentCluster.RunUntilComplete(
-                    BackupWorkloadActions.RunAsync(action, CurrentCluster.Store, () => CurrentCluster.CommandCounter, random));
+                    BackupWorkloadActions.RunAsync(action, CurrentCluster.Store, () => CurrentCluster.ReplicatedCounter, random));
             if (random.Chance(0.7))
                 PutRandomValue();
         }
@@ -208,9 +210,9 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
     {
         long revision = PutRandomValue();
         CurrentCluster.RunUntilComplete(CurrentCluster.Store.Backups!.SaveFinalBackupAsync(TimeSpan.FromSeconds(5)));
-        if (Checker.FindRestorePoint(Checker.OwnHistoryOptions!).Revision < revision)
+        if (Checker.FindRestorePoint(Checker.RestoreOptionsForThisCluster!).Revision < revision)
             throw new SimulationException($"Restore: a graceful shutdown did not back up the last revision, {revision}.");
-        CurrentCluster.Restart();
+        CurrentCluster.CutPowerAndRestart();
     }
 
     // Removes, archives or truncates a file that the newest state needs. The leader must notice that, and take a full backup.
@@ -218,8 +220,8 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
     {
         CurrentCluster.WaitForBackup();
         SimulatedBackupTarget target = originalEnvironment.Target;
-        string name = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).LastChangeFile;
-        target.IsDamaged = true;
+        string name = Checker.FindRestorePoint(Checker.RestoreOptionsForThisCluster!).LastChangeFile;
+        target.WasAnyFileDamaged = true;
         if (random.Chance(0.3))
             target.Archive(target.Files[name]);
         else if (random.Chance(0.5))
@@ -227,10 +229,11 @@ internal sealed class DisasterRecoveryScenario(BackupEnvironment originalEnviron
         else
             target.Files[name].Bytes = target.Files[name].Bytes[..^9];
         int fileCountBefore = target.AllWrittenFiles.Count;
-        for (int round = 0; !target.AllWrittenFiles.Skip(fileCountBefore).Any(static file => file.Name is { ParentId: 0, IsFull: false }); round++)
+        for (int round = 0; !target.AllWrittenFiles.Skip(fileCountBefore).Any(
+            static file => file.Name is { ParentId: 0, IsFullBackup: false }); round++)
         {
             // A scheduled full backup may come first, which also repairs the damage.
-            if (target.AllWrittenFiles.Skip(fileCountBefore).Any(static file => file.Name is { IsFull: true }))
+            if (target.AllWrittenFiles.Skip(fileCountBefore).Any(static file => file.Name is { IsFullBackup: true }))
                 return;
             if (round == BackupsUntilRepairMax)
                 throw new SimulationException($"Restore: the damage injected into backup file {name} was not detected.");

@@ -14,21 +14,21 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
     public static readonly MvccOptions StoreOptions = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
 
     private readonly List<Command> _commands = [];
-    private readonly List<StoreState> _states = [];
+    private readonly List<ComparableStoreContents> _states = [];
     private readonly HashSet<BackupFileName> _savedBackups = [];
     private DateTimeOffset? _lastSuccessTime;
     private (long Erased, long Compacted) _previousRevisions;
     private long? _revisionErasedBeforeBackup;
-    private int _replayedCount = -1;
+    private int _replayedCommandCount = -1;
 
     /// <summary>The states, oldest first.</summary>
-    public IReadOnlyList<StoreState> States => Replay()._states;
+    public IReadOnlyList<ComparableStoreContents> States => ReplayPendingCommands()._states;
 
     /// <summary>The files that the cluster has reported as saved.</summary>
-    public IReadOnlySet<BackupFileName> SavedBackups => Replay()._savedBackups;
+    public IReadOnlySet<BackupFileName> SavedBackups => ReplayPendingCommands()._savedBackups;
 
     /// <summary>The first revision that an erasure compacted although the backups could still have saved it, or null.</summary>
-    public long? RevisionErasedBeforeBackup => Replay()._revisionErasedBeforeBackup;
+    public long? RevisionErasedBeforeBackup => ReplayPendingCommands()._revisionErasedBeforeBackup;
 
     public void Add(Command command)
     {
@@ -50,9 +50,9 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
     {
     }
 
-    private ExpectedStateLedger Replay()
+    private ExpectedStateLedger ReplayPendingCommands()
     {
-        if (_replayedCount == _commands.Count)
+        if (_replayedCommandCount == _commands.Count)
             return this;
         using MemoryDirectory directory = new();
         if (initialFile is not null)
@@ -65,10 +65,10 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
         {
             if (nextCommandIndex > 0)
                 machine.Apply([_commands[nextCommandIndex - 1]], this);
-            if (nextCommandIndex > _replayedCount)
+            if (nextCommandIndex > _replayedCommandCount)
                 RecordState(machine);
         }
-        _replayedCount = _commands.Count;
+        _replayedCommandCount = _commands.Count;
         return this;
     }
 
@@ -82,14 +82,15 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
             // Jump over the billion revisions that a restore skips.
             revision = Math.Max(revision, view.CompactedRevision);
             if (revision < view.Revision)
-                _states.Add(StoreState.Read(view, index, revision));
+                _states.Add(ComparableStoreContents.Read(view, index, revision));
         }
-        _states.Add(StoreState.Read(view, index));
+        _states.Add(ComparableStoreContents.Read(view, index));
         BackupState backupState = BackupState.Read(view);
-        if (backupState is { LastChangeFile: { } lastChangeFile, LastFullBackup: { } lastFullBackup } && backupState.LastGoodTime != _lastSuccessTime)
+        if (backupState is { LastChangeFile: { } lastChangeFile, LastFullBackup: { } lastFullBackup }
+            && backupState.LastSuccessTime != _lastSuccessTime)
             _savedBackups.UnionWith([lastChangeFile, lastFullBackup]);
-        _lastSuccessTime = backupState.LastGoodTime;
-        long erasedRevision = machine.Erasure.Revision;
+        _lastSuccessTime = backupState.LastSuccessTime;
+        long erasedRevision = machine.AppliedErasureRecord.Revision;
         // A chain of files offers no restore points until its full backup is saved, and none after a gap.
         long? newestSavedRevision = backupState.LastChangeFile is { } file && _savedBackups.Contains(file) ? file.Revision : null;
         if (erasedRevision > _previousRevisions.Erased && newestSavedRevision >= _previousRevisions.Compacted && newestSavedRevision < erasedRevision)

@@ -11,12 +11,12 @@ namespace RaftKv.Testing.Backups;
 /// <summary>A simulated one-member cluster that starts from a restore or from a copied directory, and saves to the same target.</summary>
 internal sealed class RestoredCluster : IDisposable
 {
-    private const string StoreFile = "store/" + MvccStore.FileName;
+    private const string StoreFilePath = "store/" + MvccStore.FileName;
 
     private readonly string _name;
     private KeyValueStateMachine? _machine;
     private KeyValueStore? _store;
-    private ReplicatedObject<CommandCounter>? _counter;
+    private ReplicatedObject<ReplicatedCounterState>? _counter;
 
     /// <param name="name">The cluster ID.</param>
     /// <param name="files">The initial files of the member's directory.</param>
@@ -24,7 +24,7 @@ internal sealed class RestoredCluster : IDisposable
     /// <param name="previousEnvironment">The previous cluster, which provides the target and the time.</param>
     /// <param name="random">The source of randomness for the run.</param>
     public RestoredCluster(
-        string name, IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger, BackupEnvironment previousEnvironment,
+        string name, IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger, SimulatedBackupEnvironment previousEnvironment,
         SplittableRandom random)
     {
         _name = name;
@@ -32,19 +32,20 @@ internal sealed class RestoredCluster : IDisposable
         {
             Seed = random.NextUInt64(),
             Members = 1,
-            Formats = SimulatedBuilds.Formats(SimulatedBuilds.LastBuild, 1, SimulatedBuilds.KeyValueFormatMax),
+            Formats = SimulatedBuildCatalog.SupportedFormatsOf(SimulatedBuildCatalog.LastBuild, 1, SimulatedBuildCatalog.KeyValueFormatMax),
             OpenMachine = (_, directory) =>
                 _machine = new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         })
         {
             TraceLine = previousEnvironment.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
         };
-        Environment = new BackupEnvironment(cluster, previousEnvironment.Target, ledger, previousEnvironment.Now.AddMilliseconds(10));
+        Environment = new SimulatedBackupEnvironment(
+            cluster, previousEnvironment.Target, ledger, previousEnvironment.TrueWallTime.AddMilliseconds(10));
         Node.RestoreDisk(files);
-        Restart();
+        CutPowerAndRestart();
     }
 
-    public BackupEnvironment Environment { get; }
+    public SimulatedBackupEnvironment Environment { get; }
 
     /// <summary>
     /// Whether a real member would have a generated ID. A simulated member always has ID 1, which the store treats as a member from before the Peers
@@ -57,12 +58,13 @@ internal sealed class RestoredCluster : IDisposable
     /// <summary>The store, which begins to save backups when it is first used.</summary>
     public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, CreateOptions(Environment.Target.Keys.KeysForNextProcess()));
 
-    public ReplicatedObject<CommandCounter> CommandCounter => _counter ??= Backups.CommandCounter.Open(Store);
+    public ReplicatedObject<ReplicatedCounterState> ReplicatedCounter => _counter ??= Backups.ReplicatedCounterState.Open(Store);
 
     public SimulatedNode Node => Environment.Cluster.Nodes[0];
 
     /// <summary>Restores as <see cref="RestorePoint.Restore"/> does.</summary>
-    public static RestoredCluster FromRestorePoint(string name, RestorePoint point, BackupEnvironment previousEnvironment, SplittableRandom random)
+    public static RestoredCluster FromRestorePoint(
+        string name, RestorePoint point, SimulatedBackupEnvironment previousEnvironment, SplittableRandom random)
     {
         SimulatedDisk disk = new(random.Fork("disk"));
         using (MvccStore store = point.BuildStore(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
@@ -72,23 +74,23 @@ internal sealed class RestoredCluster : IDisposable
                 batch.Commit(default);
             store.Checkpoint();
         }
-        return new RestoredCluster(name, FilesOf(disk), new ExpectedStateLedger(disk.ReadFile(StoreFile)), previousEnvironment, random);
+        return new RestoredCluster(name, FilesOf(disk), new ExpectedStateLedger(disk.ReadFile(StoreFilePath)), previousEnvironment, random);
     }
 
     /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
     public void RestoreAtBootstrap(RestoreOptions restore, SplittableRandom random)
     {
-        Task StartRestore() => new BootstrapRestore(Node.Requests!, Machine, new KeyValueStoreOptions
+        Task StartRestore() => new BootstrapRestoreRunner(Node.Requests!, Machine, new KeyValueStoreOptions
         {
             Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Environment.CreateClock(Node),
             BackupEncryptionKey = Environment.Target.Keys.KeysForRestore.Current,
             PreviousBackupEncryptionKey = Environment.Target.Keys.KeysForRestore.Previous,
-        }, default).CompleteAsync();
+        }, default).EnsureRestoredAsync();
 
         Task firstRestoreTask = StartRestore();
         Environment.Cluster.RunUntil(() => firstRestoreTask.IsCompleted || Machine.Store.Revision > 1);
         Environment.Cluster.Run(random.Next(5000));
-        Restart();
+        CutPowerAndRestart();
         // Overload the node, so that pieces are rejected or time out while later ones are in flight.
         Node.OverloadedUntilMicros = Environment.Cluster.NowMicros + random.Next(300_000);
         RunUntilComplete(StartRestore());
@@ -99,12 +101,12 @@ internal sealed class RestoredCluster : IDisposable
     public (IReadOnlyDictionary<string, byte[]> Files, ExpectedStateLedger Ledger) CopyDirectory() => (FilesOf(Node.Disk), Environment.Ledger.Copy());
 
     /// <summary>Cuts the power and starts the member again.</summary>
-    public void Restart()
+    public void CutPowerAndRestart()
     {
         Dispose();
         Node.Start();
         Environment.Cluster.RunUntil(() => Node.Requests!.Status is { Raft: { Role: Role.Leader, Configuration.Identity: not 0 } raft } status
-            && status.ActiveFormat == Node.ProcessFormats.Max && raft.Applied == raft.Last.Index);
+            && status.ActiveFormat == Node.ProcessSupportedFormats.Max && raft.Applied == raft.Last.Index);
     }
 
     public void RunUntilComplete(Task task)
@@ -126,10 +128,11 @@ internal sealed class RestoredCluster : IDisposable
                 return false;
             using MvccReadTransaction view = Machine.Store.BeginRead();
             BackupState state = BackupState.Read(view);
-            if (state is { LastGoodTime: not null, LastChangeFile: { } lastChangeFile } && Store.BackupStatus!.Failure is null)
+            if (state is { LastSuccessTime: not null, LastChangeFile: { } lastChangeFile } && Store.BackupStatus!.Failure is null)
                 RequireFullBackup(lastChangeFile);
             Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
-            roundCount += state.Version > index && state is { LastFullBackup: not null, Failure: null } && state.LastGoodRevision == view.Revision
+            roundCount += state.RecordVersion > index && state is { LastFullBackup: not null, Failure: null }
+                && state.LastSuccessRevision == view.Revision
                 ? 1
                 : 0;
             index = Machine.Applied.Index.Value;
@@ -157,8 +160,8 @@ internal sealed class RestoredCluster : IDisposable
 
     private void RequireFullBackup(BackupFileName lastChangeFile)
     {
-        BackupHistory history = new BackupListing([.. Environment.Target.Files.Keys]).GetHistory(lastChangeFile.HistoryId);
-        if (history.Ancestry(lastChangeFile).Last().ParentId == 0 && !history.FullBackupsBefore(lastChangeFile).Any())
+        BackupHistory history = new BackupHistoryGraph([.. Environment.Target.Files.Keys]).GetHistory(lastChangeFile.HistoryId);
+        if (history.SelfAndAncestors(lastChangeFile).Last().ParentId == 0 && !history.BaseFullBackupsFor(lastChangeFile).Any())
         {
             throw new SimulationException(
                 $"Restore: the backups are reported as healthy, but the backup chain that ends with {lastChangeFile} has no full backup.");

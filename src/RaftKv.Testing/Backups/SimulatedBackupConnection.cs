@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Backups;
 /// The target as one process sees it. Requests take virtual time and ignore cancellation, and a request that was sent takes effect even if the
 /// process has died or lost its leadership since.
 /// </summary>
-internal sealed class SimulatedBackupConnection(BackupEnvironment environment, SimulatedNode node, SplittableRandom random) : IBackupTarget
+internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment environment, SimulatedNode node, SplittableRandom random) : IBackupTarget
 {
     private const long NormalLatencyMicrosMax = 20_000;
     private const long HangMicrosMax = 3_000_000;
@@ -20,14 +20,14 @@ internal sealed class SimulatedBackupConnection(BackupEnvironment environment, S
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
-        Target.HasCorruptState |= !environment.IsTrusted(node);
+        Target.HasBackupOfCorruptState |= !environment.IsNodeStateTrusted(node);
         SimulatedBackupFile file = new()
         {
             Name = BackupFileName.Parse(name),
             Ledger = environment.Ledger,
-            AppliedIndex = node.Machine!.Applied.Index.Value,
-            UploadStartTime = environment.Now,
-            IsClockCorrect = environment.IsClockCorrect(node),
+            WriterAppliedIndex = node.Machine!.Applied.Index.Value,
+            UploadStartTime = environment.TrueWallTime,
+            WasWriterClockCorrect = environment.IsClockCorrect(node),
             Writer = (_process, _process.Status.Raft.Term.Value),
         };
         return UploadAsync(name, content, file);
@@ -44,11 +44,11 @@ internal sealed class SimulatedBackupConnection(BackupEnvironment environment, S
         file?.WasDeletionAttempted = true;
         return RequestAsync(() =>
         {
-            if (Target.Fault == "locks" || file?.IsLocked == true)
+            if (Target.ActiveFaultName == "locks" || file?.IsUndeletable == true)
                 throw new IOException("The file is locked.");
             environment.Cluster.TraceEvent(node.Id, $"deletes {name}");
             if (Target.Files.Remove(name, out SimulatedBackupFile? deletedFile))
-                deletedFile.DeletedAt = environment.Now;
+                deletedFile.DeletedAt = environment.TrueWallTime;
             return true;
         });
     }
@@ -59,15 +59,15 @@ internal sealed class SimulatedBackupConnection(BackupEnvironment environment, S
     private async Task UploadAsync(string name, Stream content, SimulatedBackupFile file)
     {
         await Task.Delay(TimeSpan.FromMilliseconds(1 + random.Next(10)), _process.Time).InPlace();
-        if (Target.Fault == "interrupts" && file.Name is { IsFull: true })
+        if (Target.ActiveFaultName == "interrupts" && file.Name is { IsFullBackup: true })
             throw new IOException("The upload was interrupted.");
         using MemoryStream bytes = new();
         await content.CopyToAsync(bytes).InPlace();
         file.Bytes = bytes.ToArray();
-        if (Target.Fault == "garbles")
+        if (Target.ActiveFaultName == "garbles")
         {
             file.Bytes[random.Next(file.Bytes.Length)] ^= 1;
-            Target.IsDamaged = file.IsGarbled = true;
+            Target.WasAnyFileDamaged = file.IsGarbled = true;
         }
         await RequestAsync(() =>
         {
@@ -80,7 +80,7 @@ internal sealed class SimulatedBackupConnection(BackupEnvironment environment, S
 
     private async Task<T> RequestAsync<T>(Func<T> serve)
     {
-        string? fault = Target.Fault == "throttles" && random.Chance(0.5) ? "refuses" : Target.Fault;
+        string? fault = Target.ActiveFaultName == "throttles" && random.Chance(0.5) ? "refuses" : Target.ActiveFaultName;
         TaskCompletionSource<T> responseSource = new();
         environment.Cluster.Events.ScheduleAfter(1 + random.Next(fault == "hangs" ? HangMicrosMax : NormalLatencyMicrosMax), () =>
         {

@@ -12,12 +12,12 @@ internal sealed class SimulatedBackupFile
     public required ExpectedStateLedger Ledger { get; init; }
 
     /// <summary>The last log entry that its writer had applied.</summary>
-    public required long AppliedIndex { get; init; }
+    public required long WriterAppliedIndex { get; init; }
 
     /// <summary>The true time at which the upload began.</summary>
     public required DateTimeOffset UploadStartTime { get; init; }
 
-    public required bool IsClockCorrect { get; init; }
+    public required bool WasWriterClockCorrect { get; init; }
 
     /// <summary>The process and the term in which it was written.</summary>
     public required (object Process, long Term) Writer { get; init; }
@@ -29,7 +29,7 @@ internal sealed class SimulatedBackupFile
     public bool WasDeletionAttempted { get; set; }
 
     /// <summary>Whether the target refuses to delete it.</summary>
-    public bool IsLocked { get; set; }
+    public bool IsUndeletable { get; set; }
 
     /// <summary>Whether it is listed but cannot be opened.</summary>
     public bool IsArchived { get; set; }

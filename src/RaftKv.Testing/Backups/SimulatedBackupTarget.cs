@@ -17,17 +17,17 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
     /// The fault for members' requests, or null: <c>refuses</c>, <c>throttles</c> (refuses half), <c>hangs</c>, <c>drops</c> (responses),
     /// <c>garbles</c>, <c>locks</c> (refuses deletions), or <c>interrupts</c> (refuses full backups).
     /// </summary>
-    public string? Fault { get; set; }
+    public string? ActiveFaultName { get; set; }
 
     /// <summary>Whether a file was ever garbled, truncated, archived or lost, so that a restore may be refused because of it.</summary>
-    public bool IsDamaged { get; set; }
+    public bool WasAnyFileDamaged { get; set; }
 
     /// <summary>Whether a member saved a state that the simulator had silently corrupted. The files then cannot be checked.</summary>
-    public bool HasCorruptState { get; set; }
+    public bool HasBackupOfCorruptState { get; set; }
 
-    public bool CanSeek { get; set; } = true;
+    public bool AreDownloadsSeekable { get; set; } = true;
 
-    public SimulatedBackupKeys Keys { get; init; } = new(null);
+    public SimulatedBackupEncryptionKeys Keys { get; init; } = new(null);
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken) => throw UnexpectedWriteError();
 
@@ -47,10 +47,10 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
     {
         injectFault?.Invoke();
         SimulatedBackupFile file = Files.GetValueOrDefault(name) ?? throw new FileNotFoundException(name);
-        return file.IsArchived ? throw new InvalidDataException("it is archived") : new DownloadStream(file.Bytes, CanSeek, injectFault);
+        return file.IsArchived ? throw new InvalidDataException("it is archived") : new DownloadStream(file.Bytes, AreDownloadsSeekable, injectFault);
     }
 
-    public void Archive(SimulatedBackupFile file) => IsDamaged = file.IsArchived = true;
+    public void Archive(SimulatedBackupFile file) => WasAnyFileDamaged = file.IsArchived = true;
 
     public override string ToString() => "the target";
 

@@ -58,22 +58,22 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
         HashSet<string> releasedTokens = [];
         IEnumerable<(int At, HistoryCall Call, bool IsEnd)> lockEvents =
         [
-            .. calls.Where(call => FindAcquisition(call.Call) is not null && call.Answer is { Succeeded: true })
+            .. calls.Where(call => FindLockAcquiringPut(call.Call) is not null && call.Answer is { Succeeded: true })
                 .Select(call => (call.Ended, call, true)),
-            .. calls.Where(call => FindRelease(call.Call) is not null).Select(call => (call.Started, call, false)),
+            .. calls.Where(call => FindLockReleaseGuard(call.Call) is not null).Select(call => (call.Started, call, false)),
         ];
         foreach ((_, HistoryCall call, bool isEnd) in lockEvents.OrderBy(lockEvent => lockEvent.At))
         {
             if (!isEnd)
             {
-                StoreGuard releaseGuard = FindRelease(call.Call)!;
+                StoreGuard releaseGuard = FindLockReleaseGuard(call.Call)!;
                 releasedTokens.Add(releaseGuard.Value!);
                 if (holders.GetValueOrDefault(releaseGuard.Key) == releaseGuard.Value)
                     holders.Remove(releaseGuard.Key);
                 continue;
             }
             // Skip a late response if another client has already asked to break this hold, because the caller may no longer have the lock.
-            StoreStep acquisition = FindAcquisition(call.Call)!;
+            StoreStep acquisition = FindLockAcquiringPut(call.Call)!;
             if (releasedTokens.Contains(acquisition.Text!))
                 continue;
             if (holders.TryGetValue(acquisition.Key, out string? holder))
@@ -83,11 +83,11 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
     }
 
     // Returns the put with which a call acquires a lock, or null.
-    private StoreStep? FindAcquisition(StoreCall call) => call.Then.FirstOrDefault(step =>
+    private StoreStep? FindLockAcquiringPut(StoreCall call) => call.Then.FirstOrDefault(step =>
         step.Kind == StoreStepKind.Put && StripPrefix(step.Key, locks) is not null && call.Guards.Contains(new StoreGuard(step.Key, null)));
 
     // Returns the hold that a call releases or breaks, or null.
-    private StoreGuard? FindRelease(StoreCall call) => call.Guards.FirstOrDefault(guard =>
+    private StoreGuard? FindLockReleaseGuard(StoreCall call) => call.Guards.FirstOrDefault(guard =>
         guard.Value is not null && call.Then.Any(step => step.Kind == StoreStepKind.Delete && step.Key == guard.Key)
         && StripPrefix(guard.Key, locks) is not null);
 

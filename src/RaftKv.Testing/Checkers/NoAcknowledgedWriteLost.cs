@@ -19,7 +19,7 @@ public sealed class NoAcknowledgedWriteLost : IHistoryChecker
             StoreAnswer response = call.Answer!;
             if (response.Revision < log.First || response.Revision > log.Last)
                 continue;
-            foreach (StoreStep put in FinalPuts(response.Succeeded ? call.Call.Then : call.Call.Else))
+            foreach (StoreStep put in LastPutsPerKey(response.Succeeded ? call.Call.Then : call.Call.Else))
             {
                 if (log[response.Revision]?.Changes.Any(change => change.Key == put.Key && change.Value == put.Text) != true)
                     violations.Add($"{call} was acknowledged, but revision {response.Revision} does not hold it.");
@@ -36,7 +36,7 @@ public sealed class NoAcknowledgedWriteLost : IHistoryChecker
     }
 
     // If a transaction writes a key several times, only the last write counts.
-    private static IEnumerable<StoreStep> FinalPuts(IReadOnlyList<StoreStep> steps) =>
+    private static IEnumerable<StoreStep> LastPutsPerKey(IReadOnlyList<StoreStep> steps) =>
         steps.Where(step => step.Kind is StoreStepKind.Put or StoreStepKind.Delete).GroupBy(step => step.Key)
             .Select(group => group.Last()).Where(step => step.Kind == StoreStepKind.Put);
 }

@@ -91,9 +91,9 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
             int item = itemsWithSeveralOutcomes[itemsWithSeveralOutcomes.Length == singleItemCount
                 ? i
                 : random.Next(itemsWithSeveralOutcomes.Length)];
-            int[] oneKeptChoices = (int[])allLostChoices.Clone();
-            oneKeptChoices[item] = allKeptChoices[item];
-            yield return oneKeptChoices;
+            int[] choicesKeepingOne = (int[])allLostChoices.Clone();
+            choicesKeepingOne[item] = allKeptChoices[item];
+            yield return choicesKeepingOne;
             int[] oneLostChoices = (int[])allKeptChoices.Clone();
             oneLostChoices[item] = 0;
             yield return oneLostChoices;

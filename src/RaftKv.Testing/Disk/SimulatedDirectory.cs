@@ -91,7 +91,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = disk.BeginOperation(DiskOperationKind.FlushDirectory, entries.Path, 0, 0);
+            DiskFault fault = disk.BeginOperationAndPickFault(DiskOperationKind.FlushDirectory, entries.Path, 0, 0);
             if (fault == DiskFault.Crash)
                 throw disk.PowerOff();
             if (fault == DiskFault.Fail)
@@ -122,7 +122,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
 
     private void ApplyChange(DiskOperationKind kind, string name, Action change)
     {
-        DiskFault fault = disk.BeginOperation(kind, entries.PathOf(name), 0, 0);
+        DiskFault fault = disk.BeginOperationAndPickFault(kind, entries.PathOf(name), 0, 0);
         change();
         if (fault == DiskFault.Crash)
             throw disk.PowerOff();

@@ -5,7 +5,7 @@ namespace RaftKv.Testing.Disk;
 /// <summary>One directory's entries, both in the cache and on the disk.</summary>
 internal sealed class SimulatedDirectoryEntries(string path)
 {
-    private readonly List<EntryChange> _unflushedChanges = [];
+    private readonly List<DirectoryEntryChange> _unflushedChanges = [];
     private SortedDictionary<string, SimulatedInode> _durableFiles = new(StringComparer.Ordinal);
 
     public string Path => path;
@@ -18,11 +18,11 @@ internal sealed class SimulatedDirectoryEntries(string path)
 
     public string PathOf(string name) => path.Length == 0 ? name : $"{path}/{name}";
 
-    public void Create(string name) => Apply(new EntryChange(name, null, new SimulatedInode()));
+    public void Create(string name) => Apply(new DirectoryEntryChange(name, null, new SimulatedInode()));
 
-    public void Rename(string from, string to) => Apply(new EntryChange(to, from, null));
+    public void Rename(string from, string to) => Apply(new DirectoryEntryChange(to, from, null));
 
-    public void Delete(string name) => Apply(new EntryChange(name, null, null));
+    public void Delete(string name) => Apply(new DirectoryEntryChange(name, null, null));
 
     /// <summary>Releases all locks and file handles of a process that has died.</summary>
     public void ReleaseLocksAndHandles()
@@ -55,7 +55,7 @@ internal sealed class SimulatedDirectoryEntries(string path)
     public SimulatedDirectoryEntries CopyAfterCrash(IEnumerator<int> choices)
     {
         SortedDictionary<string, SimulatedInode> survivingFiles = new(_durableFiles, StringComparer.Ordinal);
-        foreach (EntryChange change in _unflushedChanges)
+        foreach (DirectoryEntryChange change in _unflushedChanges)
         {
             choices.MoveNext();
             if (choices.Current == 1)
@@ -96,14 +96,14 @@ internal sealed class SimulatedDirectoryEntries(string path)
     private IEnumerable<SimulatedInode> Inodes() =>
         _durableFiles.Values.Concat(_unflushedChanges.Select(change => change.CreatedInode).OfType<SimulatedInode>()).Distinct();
 
-    private void Apply(EntryChange change)
+    private void Apply(DirectoryEntryChange change)
     {
         change.ApplyTo(Files);
         _unflushedChanges.Add(change);
     }
 
     /// <summary>A pending name change. A creation has an inode, a rename has an old name, and a deletion has neither.</summary>
-    private sealed record EntryChange(string Name, string? OldName, SimulatedInode? CreatedInode)
+    private sealed record DirectoryEntryChange(string Name, string? OldName, SimulatedInode? CreatedInode)
     {
         public void ApplyTo(SortedDictionary<string, SimulatedInode> files)
         {

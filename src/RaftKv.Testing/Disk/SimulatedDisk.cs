@@ -110,7 +110,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>The total length of the files whose paths begin with a prefix.</summary>
-    internal long FileBytesWithPrefix(string prefix)
+    internal long TotalBytesUnderPathPrefix(string prefix)
     {
         lock (Gate)
             return Files().Where(path => path.StartsWith(prefix, StringComparison.Ordinal)).Sum(path => FindInode(path).Length);
@@ -173,7 +173,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>Returns a copy of the disk with only the flushed data. This disk is unchanged.</summary>
-    internal SimulatedDisk CopyFlushed() => CopyAfterCrash(Enumerable.Repeat(0, int.MaxValue));
+    internal SimulatedDisk CopyWithOnlyFlushedData() => CopyAfterCrash(Enumerable.Repeat(0, int.MaxValue));
 
     /// <summary>Returns the number of possible crash outcomes for each unflushed item.</summary>
     internal int[] CrashOutcomeCounts()
@@ -201,7 +201,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
 
     /// <summary>Counts an operation and chooses its fault. It throws for the faults that need no further action.</summary>
     /// <returns>The fault that the caller must simulate. For a crash, the caller performs its part and then calls <see cref="PowerOff"/>.</returns>
-    internal DiskFault BeginOperation(DiskOperationKind kind, string path, long offset, long length)
+    internal DiskFault BeginOperationAndPickFault(DiskOperationKind kind, string path, long offset, long length)
     {
         CountOperation(kind, length);
         DiskOperation operation = new(kind, path, offset, length, kind == DiskOperationKind.Read ? 0 : Operations);

@@ -40,7 +40,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            if (_disk.BeginOperation(DiskOperationKind.Read, _path, offset, destination.Length) == DiskFault.Crash)
+            if (_disk.BeginOperationAndPickFault(DiskOperationKind.Read, _path, offset, destination.Length) == DiskFault.Crash)
                 throw _disk.PowerOff();
             if (offset + destination.Length > _inode.Length)
                 throw new StorageCorruptException(Name, _inode.Length, $"the file ends before offset {offset + destination.Length}");
@@ -56,7 +56,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = _disk.BeginOperation(DiskOperationKind.Write, _path, offset, source.Length);
+            DiskFault fault = _disk.BeginOperationAndPickFault(DiskOperationKind.Write, _path, offset, source.Length);
             _disk.ThrowIfOverCapacity(_inode, offset + source.Length);
             _disk.Write(_inode, fault, offset, source);
             if (fault == DiskFault.Crash)
@@ -72,7 +72,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = _disk.BeginOperation(DiskOperationKind.SetLength, _path, length, 0);
+            DiskFault fault = _disk.BeginOperationAndPickFault(DiskOperationKind.SetLength, _path, length, 0);
             _disk.ThrowIfOverCapacity(_inode, length);
             _inode.SetLength(length);
             if (fault == DiskFault.Crash)
@@ -85,7 +85,7 @@ internal sealed class SimulatedFile : IStorageFile
         lock (_disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = _disk.BeginOperation(DiskOperationKind.Flush, _path, 0, 0);
+            DiskFault fault = _disk.BeginOperationAndPickFault(DiskOperationKind.Flush, _path, 0, 0);
             if (fault == DiskFault.Crash)
                 throw _disk.PowerOff();
             if (fault == DiskFault.Fail)

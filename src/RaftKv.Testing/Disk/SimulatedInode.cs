@@ -13,19 +13,19 @@ internal sealed class SimulatedInode
 
     private SparseByteArray _cachedContent = new();
     private readonly SortedList<long, List<SectorVersion>> _unflushedSectors = [];
-    private readonly List<(long Sequence, long Length)> _pendingLengths = [];
+    private readonly List<(long Sequence, long Length)> _unflushedLengthChanges = [];
     private readonly SparseByteArray _durableContent = new();
     private readonly List<(long Offset, long Length)> _unreadableRanges = [];
 
     // Buffers that a flush has freed are reused for later writes.
-    private readonly Stack<List<SectorVersion>> _spareLists = new();
-    private readonly Stack<byte[]> _spareSectors = new();
+    private readonly Stack<List<SectorVersion>> _sectorVersionListPool = new();
+    private readonly Stack<byte[]> _sectorBufferPool = new();
     private long _durableLength;
-    private long _sequence;
+    private long _changeSequence;
 
     // An acknowledged write that is withheld. It is lost permanently once a later write is flushed, because only then is the gap detectable.
     private (long Offset, byte[] Content)? _withheldWrite;
-    private bool _hasLaterWrite;
+    private bool _hasWriteAfterWithheldWrite;
     private bool _flushFailed;
 
     public SimulatedInode()
@@ -54,13 +54,13 @@ internal sealed class SimulatedInode
         // Perform the withheld write if the file is being reused, as a write at an earlier offset shows. A write of zeros cannot reveal the gap.
         if (_withheldWrite is { } withheldWrite && offset < withheldWrite.Offset)
             ApplyWithheldWrite();
-        _hasLaterWrite |= _withheldWrite is not null && source.ContainsAnyExcept((byte)0);
+        _hasWriteAfterWithheldWrite |= _withheldWrite is not null && source.ContainsAnyExcept((byte)0);
         _cachedContent.Write(offset, source);
-        _sequence++;
+        _changeSequence++;
         if (offset + source.Length > Length)
         {
             Length = offset + source.Length;
-            _pendingLengths.Add((_sequence, Length));
+            _unflushedLengthChanges.Add((_changeSequence, Length));
         }
 
         RecordSectorVersions(offset / SectorBytes, (offset + source.Length - 1) / SectorBytes);
@@ -70,7 +70,7 @@ internal sealed class SimulatedInode
     public void WithholdWrite(long offset, ReadOnlySpan<byte> source)
     {
         ApplyWithheldWrite();
-        (_withheldWrite, _hasLaterWrite) = ((offset, source.ToArray()), false);
+        (_withheldWrite, _hasWriteAfterWithheldWrite) = ((offset, source.ToArray()), false);
         if (offset + source.Length > Length)
             SetLength(offset + source.Length);
     }
@@ -88,7 +88,7 @@ internal sealed class SimulatedInode
 
     public void SetLength(long length)
     {
-        _sequence++;
+        _changeSequence++;
         if (length < Length)
         {
             _cachedContent.Truncate(length);
@@ -100,14 +100,14 @@ internal sealed class SimulatedInode
         }
 
         Length = length;
-        _pendingLengths.Add((_sequence, length));
+        _unflushedLengthChanges.Add((_changeSequence, length));
     }
 
     public void Flush()
     {
-        if (_hasLaterWrite)
+        if (_hasWriteAfterWithheldWrite)
             _withheldWrite = null;
-        ApplyPendingLengths(long.MaxValue);
+        ApplyUnflushedLengthChanges(long.MaxValue);
         for (int i = 0; i < _unflushedSectors.Count; i++)
             _durableContent.Write(_unflushedSectors.GetKeyAtIndex(i) * SectorBytes, _unflushedSectors.GetValueAtIndex(i)[^1].Content);
         _durableContent.Truncate(_durableLength);
@@ -127,7 +127,7 @@ internal sealed class SimulatedInode
         }
 
         if (random.Chance(0.5))
-            ApplyPendingLengths(long.MaxValue);
+            ApplyUnflushedLengthChanges(long.MaxValue);
         ClearUnflushedChanges();
         _flushFailed = true;
     }
@@ -140,7 +140,7 @@ internal sealed class SimulatedInode
         if (!_flushFailed)
             return;
         _cachedContent = _durableContent.Clone();
-        Length = _pendingLengths.Count > 0 ? _pendingLengths[^1].Length : _durableLength;
+        Length = _unflushedLengthChanges.Count > 0 ? _unflushedLengthChanges[^1].Length : _durableLength;
         foreach ((long sector, List<SectorVersion> versions) in _unflushedSectors)
             _cachedContent.Write(sector * SectorBytes, versions[^1].Content);
         _cachedContent.Truncate(Length);
@@ -152,14 +152,14 @@ internal sealed class SimulatedInode
     /// first n pending changes of its item.
     /// </summary>
     public IEnumerable<int> CrashOutcomeCounts() =>
-        _unflushedSectors.Values.Select(versions => versions.Count + 1).Prepend(_pendingLengths.Count + 1);
+        _unflushedSectors.Values.Select(versions => versions.Count + 1).Prepend(_unflushedLengthChanges.Count + 1);
 
     /// <summary>Returns the file after a crash, given one outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
     public SimulatedInode CopyAfterCrash(IEnumerator<int> choices)
     {
         SparseByteArray content = _durableContent.Clone();
         long length = _durableLength;
-        foreach ((long _, long newLength) in _pendingLengths.Take(NextChoice(choices)))
+        foreach ((long _, long newLength) in _unflushedLengthChanges.Take(NextChoice(choices)))
         {
             if (newLength < length)
                 content.Truncate(newLength);
@@ -190,10 +190,10 @@ internal sealed class SimulatedInode
         {
             CrashWriteLossMode.LoseAll => 0,
             CrashWriteLossMode.KeepAll => long.MaxValue,
-            _ => random.Next(_sequence + 1),
+            _ => random.Next(_changeSequence + 1),
         };
-        long lengthCutoffSequence = lossMode == CrashWriteLossMode.KeepRandomSectors ? random.Next(_sequence + 1) : cutoffSequence;
-        List<int> choices = [_pendingLengths.Count(change => change.Sequence <= lengthCutoffSequence)];
+        long lengthCutoffSequence = lossMode == CrashWriteLossMode.KeepRandomSectors ? random.Next(_changeSequence + 1) : cutoffSequence;
+        List<int> choices = [_unflushedLengthChanges.Count(change => change.Sequence <= lengthCutoffSequence)];
         foreach (List<SectorVersion> versions in _unflushedSectors.Values)
         {
             choices.Add(lossMode == CrashWriteLossMode.KeepRandomSectors
@@ -247,18 +247,18 @@ internal sealed class SimulatedInode
     {
         for (long sector = firstSector; sector <= lastSector; sector++)
         {
-            if (!_spareSectors.TryPop(out byte[]? content))
+            if (!_sectorBufferPool.TryPop(out byte[]? content))
                 content = new byte[SectorBytes];
             _cachedContent.Read(sector * SectorBytes, content);
             if (!_unflushedSectors.TryGetValue(sector, out List<SectorVersion>? versions))
-                _unflushedSectors.Add(sector, versions = _spareLists.TryPop(out List<SectorVersion>? spareList) ? spareList : []);
-            versions.Add(new SectorVersion(_sequence, content));
+                _unflushedSectors.Add(sector, versions = _sectorVersionListPool.TryPop(out List<SectorVersion>? spareList) ? spareList : []);
+            versions.Add(new SectorVersion(_changeSequence, content));
         }
     }
 
-    private void ApplyPendingLengths(long lastSequence)
+    private void ApplyUnflushedLengthChanges(long lastSequence)
     {
-        foreach ((long sequence, long length) in _pendingLengths)
+        foreach ((long sequence, long length) in _unflushedLengthChanges)
         {
             if (sequence > lastSequence)
                 break;
@@ -273,12 +273,12 @@ internal sealed class SimulatedInode
         foreach (List<SectorVersion> versions in _unflushedSectors.Values)
         {
             foreach (SectorVersion version in versions)
-                _spareSectors.Push(version.Content);
+                _sectorBufferPool.Push(version.Content);
             versions.Clear();
-            _spareLists.Push(versions);
+            _sectorVersionListPool.Push(versions);
         }
         _unflushedSectors.Clear();
-        _pendingLengths.Clear();
+        _unflushedLengthChanges.Clear();
     }
 
     private readonly record struct SectorVersion(long Sequence, byte[] Content);

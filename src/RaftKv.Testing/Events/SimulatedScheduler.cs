@@ -7,23 +7,23 @@ namespace RaftKv.Testing.World;
 internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 {
     // .NET treats an instance of the base class as no context, so continuations run inline. A subclass would send them to the real thread pool.
-    private static readonly SynchronizationContext _enteredContext = new();
+    private static readonly SynchronizationContext _schedulerMarkerContext = new();
 
     // The same on every machine, so that a seed runs the same way everywhere.
     public override int ProcessorCount => 2;
 
     public override long TimestampFrequency => 1_000_000;
 
-    /// <summary>Whether the calling code is inside <see cref="Scheduler.EnterContext"/>, where production runs no application code.</summary>
-    public static bool IsInSchedulerContext => SynchronizationContext.Current == _enteredContext;
+    /// <summary>Whether the calling code is inside <see cref="Scheduler.MarkCurrentThread"/>, where production runs no application code.</summary>
+    public static bool IsInSchedulerContext => SynchronizationContext.Current == _schedulerMarkerContext;
 
-    protected override SynchronizationContext Context => _enteredContext;
+    protected override SynchronizationContext Context => _schedulerMarkerContext;
 
     protected SplittableRandom Random => random;
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        Timer timer = new(this, () => callback(state));
+        SimulatedTimer timer = new(this, () => callback(state));
         timer.Change(dueTime, period);
         return timer;
     }
@@ -47,18 +47,18 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     /// <summary>Schedules work after a delay on this clock.</summary>
     protected abstract void ScheduleAfter(TimeSpan delay, Action work);
 
-    private sealed class Timer(SimulatedScheduler scheduler, Action callback) : ITimer
+    private sealed class SimulatedTimer(SimulatedScheduler scheduler, Action callback) : ITimer
     {
         private TimeSpan _period;
-        private long _generation;
+        private long _scheduleGeneration;
         private bool _isDisposed;
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
             _period = period;
-            _generation++;
+            _scheduleGeneration++;
             if (dueTime != Timeout.InfiniteTimeSpan)
-                Schedule(dueTime, _generation);
+                Schedule(dueTime, _scheduleGeneration);
             return !_isDisposed;
         }
 
@@ -72,7 +72,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 
         private void Schedule(TimeSpan dueTime, long generation) => scheduler.ScheduleAfter(dueTime, () =>
         {
-            if (_isDisposed || _generation != generation)
+            if (_isDisposed || _scheduleGeneration != generation)
                 return;
             if (_period > TimeSpan.Zero)
                 Schedule(_period, generation);

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.World;
 /// <summary>A hash of everything that happened in a run. The same seed must give the same hash.</summary>
 public sealed class TraceHash
 {
-    private const ulong Prime = 0x100000001B3;
+    private const ulong FnvPrime = 0x100000001B3;
 
     /// <summary>The hash of everything added so far. It is FNV-1a over 64-bit words, folded so that the high bits affect the low ones.</summary>
     public ulong Value { get; private set; } = 0xCBF29CE484222325;
@@ -37,7 +37,7 @@ public sealed class TraceHash
 
     private void Mix(ulong number)
     {
-        ulong mixed = unchecked((Value ^ number) * Prime);
+        ulong mixed = unchecked((Value ^ number) * FnvPrime);
         Value = mixed ^ (mixed >> 32);
     }
 }

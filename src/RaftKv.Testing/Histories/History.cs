@@ -7,7 +7,7 @@ public sealed class History
 {
     private readonly List<HistoryEvent> _events = [];
     private readonly List<HistoryCall> _calls = [];
-    private readonly Dictionary<string, HistoryCall> _openCalls = [];
+    private readonly Dictionary<string, HistoryCall> _inFlightCallsByClient = [];
     private RevisionLog? _revisions;
 
     /// <summary>The events in order.</summary>
@@ -31,7 +31,7 @@ public sealed class History
         {
             case CallStarted started:
                 HistoryCall call = new(started.Actor, started.Call, _events.Count);
-                if (!_openCalls.TryAdd(started.Actor, call))
+                if (!_inFlightCallsByClient.TryAdd(started.Actor, call))
                     throw new FormatException($"Client {started.Actor} started a call while its previous call was still in flight.");
                 _calls.Add(call);
                 break;
@@ -58,7 +58,7 @@ public sealed class History
     }
 
     private HistoryCall EndCall(string client) =>
-        _openCalls.Remove(client, out HistoryCall? call)
+        _inFlightCallsByClient.Remove(client, out HistoryCall? call)
             ? call
             : throw new FormatException($"Client {client} received a response, but has no call in flight.");
 }

@@ -23,13 +23,13 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
 
     public override bool CutsPower { get; }
 
-    private string Folder => Path.Combine(_rootPath, $"{_bootNumber}");
+    private string CurrentBootFolder => Path.Combine(_rootPath, $"{_bootNumber}");
 
     public override ILogStore Open()
     {
-        OsDirectory.Open(Folder).Dispose();
+        OsDirectory.Open(CurrentBootFolder).Dispose();
         CaptureDurableState();
-        ILogStore store = _openStore(Folder);
+        ILogStore store = _openStore(CurrentBootFolder);
         CaptureDurableState();
         return store;
     }
@@ -47,7 +47,7 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
         _bootNumber++;
         foreach ((string name, byte[] content) in _durableFiles)
         {
-            using IStorageDirectory folder = OsDirectory.Open(Path.GetDirectoryName(Path.Combine(Folder, name))!);
+            using IStorageDirectory folder = OsDirectory.Open(Path.GetDirectoryName(Path.Combine(CurrentBootFolder, name))!);
             using IStorageFile file = folder.Create(Path.GetFileName(name));
             file.Write(0, content);
             file.Flush();
@@ -65,7 +65,7 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
     private static bool CanDetectDirtyPages(IStorageDirectory directory)
     {
         using IStorageFile file = directory.Create("probe");
-        using SafeFileHandle handle = OsPageCacheInspector.Open(Path.Combine(directory.Path, "probe"));
+        using SafeFileHandle handle = OsPageCacheInspector.OpenIgnoringLocks(Path.Combine(directory.Path, "probe"));
         for (int attempt = 0; attempt < 3; attempt++)
         {
             file.Write(0, [1]);
@@ -77,13 +77,13 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
         return false;
     }
 
-    private void CaptureDurableState() => _durableFiles = Directory.GetFiles(Folder, "*", SearchOption.AllDirectories)
-        .Select(path => Path.GetRelativePath(Folder, path))
-        .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(Folder, name), _durableFiles.GetValueOrDefault(name, [])));
+    private void CaptureDurableState() => _durableFiles = Directory.GetFiles(CurrentBootFolder, "*", SearchOption.AllDirectories)
+        .Select(path => Path.GetRelativePath(CurrentBootFolder, path))
+        .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(CurrentBootFolder, name), _durableFiles.GetValueOrDefault(name, [])));
 
     private byte[] ReadDurableContent(string path, byte[] previousContent)
     {
-        using SafeFileHandle file = OsPageCacheInspector.Open(path);
+        using SafeFileHandle file = OsPageCacheInspector.OpenIgnoringLocks(path);
         byte[] content = new byte[RandomAccess.GetLength(file)];
         for (int offset = 0, bytesRead = 1; offset < content.Length && bytesRead > 0; offset += bytesRead)
             bytesRead = RandomAccess.Read(file, content.AsSpan(offset), offset);

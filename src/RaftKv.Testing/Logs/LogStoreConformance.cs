@@ -24,9 +24,9 @@ public static class LogStoreConformance
         ["A_log_goes_on_after_what_was_released_also_beyond_its_end"] = WithoutPowerCuts(TestRelease),
         ["Changes_of_one_flush_take_effect_in_their_order"] = WithoutPowerCuts(TestChangeOrder),
         ["Calls_may_come_from_one_thread_after_another"] = WithoutPowerCuts(TestThreadHandoff),
-        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = WithoutPowerCuts(tester => TestUnflushedChanges(tester, tester.Reopen)),
+        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = WithoutPowerCuts(tester => TestUnflushedChanges(tester, tester.ReopenAndCompare)),
         ["What_was_flushed_survives_a_power_cut"] = WithPowerCuts(TestDurability),
-        ["What_was_not_flushed_is_gone_after_a_power_cut"] = WithPowerCuts(tester => TestUnflushedChanges(tester, tester.Crash)),
+        ["What_was_not_flushed_is_gone_after_a_power_cut"] = WithPowerCuts(tester => TestUnflushedChanges(tester, tester.CrashAndCompare)),
         ["A_power_cut_within_a_flush_leaves_all_of_it_or_nothing"] = (tester, _) => TestAtomicity(tester),
         ["Random_changes_and_power_cuts_leave_what_was_flushed"] = WithPowerCuts(TestRandomChanges),
     };
@@ -80,7 +80,7 @@ public static class LogStoreConformance
             tester.WriteHardState(0, bytes);
             tester.FlushAndCompare();
         }
-        tester.Reopen();
+        tester.ReopenAndCompare();
     }
 
     private static void TestEntrySizes(LogStoreModelTester tester)
@@ -90,7 +90,7 @@ public static class LogStoreConformance
         tester.FlushAndCompare();
         // Compare again. The first comparison overwrote the returned arrays, which detects a store that shares its buffers.
         tester.FlushAndCompare();
-        tester.Reopen();
+        tester.ReopenAndCompare();
     }
 
     private static void TestRangeReads(LogStoreModelTester tester)
@@ -121,7 +121,7 @@ public static class LogStoreConformance
             tester.Release(groupId, 2);
             tester.FlushAndCompare();
         }
-        tester.Reopen();
+        tester.ReopenAndCompare();
     }
 
     private static void TestTruncation(LogStoreModelTester tester)
@@ -133,7 +133,7 @@ public static class LogStoreConformance
             tester.Truncate(0, firstIndex);
             tester.Append(0, 1);
             tester.FlushAndCompare();
-            tester.Reopen();
+            tester.ReopenAndCompare();
             tester.Append(0, 3);
             tester.FlushAndCompare();
         }
@@ -147,7 +147,7 @@ public static class LogStoreConformance
         {
             tester.Release(0, lastIndex);
             tester.FlushAndCompare();
-            tester.Reopen();
+            tester.ReopenAndCompare();
             tester.Append(0, 3);
             tester.FlushAndCompare();
         }
@@ -155,7 +155,7 @@ public static class LogStoreConformance
         tester.Release(2, 70);
         tester.Append(2, 1);
         tester.Flush();
-        tester.Reopen();
+        tester.ReopenAndCompare();
     }
 
     private static void TestChangeOrder(LogStoreModelTester tester)
@@ -169,13 +169,13 @@ public static class LogStoreConformance
         tester.Truncate(0, 7);
         tester.Append(0, 5);
         tester.FlushAndCompare();
-        tester.Reopen();
+        tester.ReopenAndCompare();
     }
 
     private static void TestThreadHandoff(LogStoreModelTester tester)
     {
         foreach (Action step in (Action[])[() => ReplaceLastEntry(tester), tester.FlushAndCompare, () =>
-            ReplaceLastEntry(tester), tester.FlushAndCompare, tester.Reopen])
+            ReplaceLastEntry(tester), tester.FlushAndCompare, tester.ReopenAndCompare])
         {
             ExceptionDispatchInfo? failure = null;
             Thread thread = new(() =>
@@ -217,7 +217,7 @@ public static class LogStoreConformance
                 // Flush again, because some stores are durable only on their first flush.
                 tester.Append(1, round);
                 tester.Flush();
-                tester.Crash();
+                tester.CrashAndCompare();
             }
         }
     }
@@ -260,9 +260,9 @@ public static class LogStoreConformance
             if (choice > 1)
                 tester.FlushAndCompare();
             if (choice is 0 or 2)
-                tester.Crash();
+                tester.CrashAndCompare();
             else if (choice is 1 or 3)
-                tester.Reopen();
+                tester.ReopenAndCompare();
         }
     }
 

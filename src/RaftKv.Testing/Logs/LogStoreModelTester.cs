@@ -71,7 +71,7 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
     }
 
     /// <summary>Cuts the power, and compares the recovered store with the flushed model.</summary>
-    public void Crash()
+    public void CrashAndCompare()
     {
         CutPower();
         RequireFlushedState(_currentModel == _flushedModel
@@ -80,7 +80,7 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
     }
 
     /// <summary>Closes and reopens the store, and compares it with the flushed model.</summary>
-    public void Reopen()
+    public void ReopenAndCompare()
     {
         Dispose();
         RequireFlushedState("After it was disposed of and opened again the store does not hold exactly what was flushed");

@@ -10,7 +10,7 @@ internal static partial class OsPageCacheInspector
     private const int CacheStatSyscallNumber = 451;
 
     /// <summary>Opens a file for reading, whatever locks its owner holds on it.</summary>
-    public static SafeFileHandle Open(string path)
+    public static SafeFileHandle OpenIgnoringLocks(string path)
     {
         if (OperatingSystem.IsWindows())
             return File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);

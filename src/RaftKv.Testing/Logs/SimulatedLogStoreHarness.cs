@@ -18,7 +18,7 @@ internal sealed class SimulatedLogStoreHarness(Func<IStorageDirectory, ILogStore
     {
         SimulatedDisk crashedDisk = _disk;
         if (_disk.Operations == _operationCountAtFlush)
-            _disk = _disk.CopyFlushed();
+            _disk = _disk.CopyWithOnlyFlushedData();
         _operationCountAtFlush = -1;
         crashedDisk.Crash();
     }

@@ -21,9 +21,9 @@ internal sealed class LivenessChecker(
     private readonly SortedDictionary<NodeId, int> _damagedMemberRestarts = [];
 
     /// <summary>Heals a quorum and then all members, and requires progress and convergence.</summary>
-    public void Verify()
+    public void HealAndVerifyConvergence()
     {
-        runner.Cluster.AreExtraGroupsEnding = true;
+        runner.Cluster.ShouldExtraGroupsFinish = true;
         runner.Cluster.Network.Heal();
         runner.Cluster.Network.BandwidthLimiter.RemoveLimits();
         runner.Cluster.Network.Faults = Network.NetworkFaults.None;
@@ -34,7 +34,7 @@ internal sealed class LivenessChecker(
             foreach (SimulatedNode node in runner.Cluster.Nodes)
             {
                 if (quorum.Contains(node))
-                    faults.Heal(node);
+                    faults.HealAndUpgrade(node);
                 else
                     node.Pause();
             }
@@ -43,11 +43,12 @@ internal sealed class LivenessChecker(
             faultTracker.ProtectedQuorum = [];
         }
         foreach (SimulatedNode node in runner.Cluster.Nodes)
-            faults.Heal(node);
+            faults.HealAndUpgrade(node);
         runner.Cluster.TraceLine?.Invoke($"{runner.Cluster.NowMicros,10} healed all");
         _ = runner.FailRunOnErrorAsync(KeepWritingAsync());
         RequireProgress(
-            runner.Cluster.Nodes, MembersRequiredToServe, () => IsSettled() && workload.IsSettled() && Fingerprints().Distinct().Count() == 1,
+            runner.Cluster.Nodes, MembersRequiredToServe, () =>
+                IsClusterSettled() && workload.IsSettled() && StateFingerprints().Distinct().Count() == 1,
             "a healthy cluster");
     }
 
@@ -61,48 +62,49 @@ internal sealed class LivenessChecker(
             if (faultTracker.IsAnyDiverged && runner.Cluster.Leader is { IsWorking: true } leader)
                 await workload.WriteAsync(leader).ConfigureAwait(false);
             if (scenario.HoldsFormat)
-                faults.ActivateFormat();
+                faults.ActivateNewestLogFormat();
         }
     }
 
     // The members that must serve in the end: all except the damaged ones whose disks could not be replaced.
     private List<SimulatedNode> MembersRequiredToServe() =>
         [.. runner.Cluster.Nodes.Where(
-            node => faultTracker.IsMember(node.Id) && !node.IsWitness && (!runner.IsDamaged(node) || faultTracker.IsDiskReplaced(node.Id)))];
+            node => faultTracker.IsMember(node.Id) && !node.IsWitness && (!runner.IsDamaged(node) || faultTracker.IsAwaitingReadmission(node.Id)))];
 
     // Whether the membership is settled, all new disks are admitted, all removed members have stopped, the newest format is active, and all members
     // know the cluster's identity.
-    private bool IsSettled() => !faultTracker.IsMembershipChanging && !faultTracker.MembersAwaitingReadmission.Any(faultTracker.IsMember)
+    private bool IsClusterSettled() => !faultTracker.IsMembershipChanging && !faultTracker.MembersAwaitingReadmission.Any(faultTracker.IsMember)
         && runner.Cluster.Nodes.All(node => !node.IsWorking || faultTracker.IsMember(node.Id))
-        && runner.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.IsDone))
-        && (IsAnyMemberDown() || runner.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.ProcessFormats.Max))
+        && runner.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.HasFinishedWriting))
+        && (IsAnyMemberDown() || runner.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.ProcessSupportedFormats.Max))
         && (IsAnyMemberDown()
-            || AgreeOnIdentity([.. runner.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
+            || AgreeOnClusterIdentity([.. runner.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
 
-    private static bool AgreeOnIdentity(Configuration[] configurations) => Array.TrueForAll(configurations, configuration =>
+    private static bool AgreeOnClusterIdentity(Configuration[] configurations) => Array.TrueForAll(configurations, configuration =>
         configuration.Identity == configurations[0].Identity
         && configuration.Identity != 0 == configuration.Format.Library >= ConfigurationCodec.IdentityFormat);
 
     // Whether the members compare their states. While a member is down, the format that enables this may not be active.
-    private bool AreStatesCompared() =>
-        !IsAnyMemberDown() || (runner.Cluster.Leader?.Driver is { } leader && SimulatedBuilds.ComparesStates(leader.ActiveFormat.Library));
+    private bool IsStateComparisonActive() =>
+        !IsAnyMemberDown()
+            || (runner.Cluster.Leader?.Driver is { } leader && SimulatedBuildCatalog.SupportsStateComparison(leader.ActiveFormat.Library));
 
     // A member may stay down if its disk is damaged and cannot be replaced. Its formats are then unknown, which blocks newer formats.
     private bool IsAnyMemberDown() => runner.Cluster.Nodes.Any(node => !node.IsWorking && faultTracker.IsMember(node.Id));
 
     // Returns the fingerprints that must be equal. A damaged member may have stopped, but a working one must match the others.
-    private IEnumerable<string> Fingerprints()
+    private IEnumerable<string> StateFingerprints()
     {
         foreach (SimulatedNode node in runner.Cluster.Nodes.Where(
-            node => node.IsWorking && (!faultTracker.IsDiverged(node.Id) || AreStatesCompared())))
+            node => node.IsWorking && (!faultTracker.IsDiverged(node.Id) || IsStateComparisonActive())))
         {
-            if (!node.IsWitness && Fingerprint(node) is { } fingerprint)
+            if (!node.IsWitness && TryReadStateFingerprint(node) is { } fingerprint)
                 yield return fingerprint;
         }
     }
 
     // Returns null if reading hits injected damage. That is allowed, because the member returns no wrong data.
-    private string? Fingerprint(SimulatedNode node)
+    private string? TryReadStateFingerprint(SimulatedNode node)
     {
         try
         {
@@ -131,7 +133,7 @@ internal sealed class LivenessChecker(
             _ = runner.FailRunOnErrorAsync(ProbeAsync(node, respondingMembers, deadline));
         while (!nodes().TrueForAll(node => respondingMembers.Contains(node.Id)) || !isDone())
         {
-            if (workload.IsFinishing)
+            if (workload.IsFinishingAfterFaults)
                 deadline = runner.Cluster.NowMicros + ProgressTimeoutMicros;
             if (runner.Cluster.NowMicros > deadline)
             {
@@ -140,10 +142,10 @@ internal sealed class LivenessChecker(
                     + $"virtual time. Members that served a request: [{string.Join(' ', respondingMembers)}]. "
                     + $"{(faultTracker.IsMembershipChanging ? "A membership change is in progress. " : "")}"
                     + $"{(workload.AwaitedCondition is { } awaitedCondition ? $"The workload is waiting for {awaitedCondition}. " : "")}Leader's "
-                    + $"configuration: {runner.Cluster.Leader?.Driver?.Status.Configuration}. Injected damage: {faultTracker.Description}. "
+                    + $"configuration: {runner.Cluster.Leader?.Driver?.Status.Configuration}. Injected damage: {faultTracker.DamageDescription}. "
                     + $"Status of each member: {nodeDescriptions}");
             }
-            runner.AdvanceTime(ScenarioRunner.PollMicros);
+            runner.AdvanceTime(ScenarioRunner.ClusterCheckIntervalMicros);
             foreach (SimulatedNode node in runner.Cluster.Nodes)
                 Supervise(node);
             if (runner.Cluster.NowMicros > deadline - (ProgressTimeoutMicros / 2))
@@ -155,10 +157,11 @@ internal sealed class LivenessChecker(
     // that of an undamaged member.
     private void ClearHarmlessDivergence()
     {
-        HashSet<string?> intactFingerprints = [.. runner.Cluster.Nodes.Where(node => node.IsWorking && !runner.IsDamaged(node)).Select(Fingerprint)];
+        HashSet<string?> intactFingerprints =
+            [.. runner.Cluster.Nodes.Where(node => node.IsWorking && !runner.IsDamaged(node)).Select(TryReadStateFingerprint)];
         foreach (SimulatedNode node in runner.Cluster.Nodes)
         {
-            if (node.IsWorking && faultTracker.IsDiverged(node.Id) && Fingerprint(node) is { } fingerprint
+            if (node.IsWorking && faultTracker.IsDiverged(node.Id) && TryReadStateFingerprint(node) is { } fingerprint
                 && intactFingerprints.Contains(fingerprint))
                 faultTracker.MarkRepaired(node.Id);
         }
@@ -173,24 +176,25 @@ internal sealed class LivenessChecker(
         if (!faultTracker.IsMembershipChanging && !faultTracker.IsMember(node.Id))
         {
             if (!node.IsWorking || !CanLearnOfRemoval(node))
-                runner.ShutDown(node);
+                runner.StopNodePermanently(node);
             return;
         }
         if (node.IsWorking)
         {
-            if (runner.IsDamaged(node) && Fingerprint(node) is null)
+            if (runner.IsDamaged(node) && TryReadStateFingerprint(node) is null)
                 faults.TryReplaceDisk(node);
             return;
         }
         int restartCount = _damagedMemberRestarts[node.Id] = _damagedMemberRestarts.GetValueOrDefault(node.Id) + (runner.IsDamaged(node) ? 1 : 0);
         if (restartCount <= DamagedMemberRestartsMax)
-            faults.Heal(node);
+            faults.HealAndUpgrade(node);
         else if (faults.TryReplaceDisk(node))
             _damagedMemberRestarts.Remove(node.Id);
     }
 
     private string DescribeNode(SimulatedNode node) => node.IsWorking
-        ? string.Create(CultureInfo.InvariantCulture, $"{DescribeActivity(node.Driver!)}, leader {node.Driver!.Leader}, {Fingerprint(node)}")
+        ? string.Create(
+            CultureInfo.InvariantCulture, $"{DescribeActivity(node.Driver!)}, leader {node.Driver!.Leader}, {TryReadStateFingerprint(node)}")
         : node.Driver?.StopReason?.Message ?? node.StartFailure?.Message ?? "down";
 
     private static string DescribeActivity(NodeDriver driver) =>
@@ -212,7 +216,7 @@ internal sealed class LivenessChecker(
                 respondingMembers.Add(node.Id);
                 return;
             }
-            await runner.DelayAsync(ScenarioRunner.PollMicros).ConfigureAwait(false);
+            await runner.DelayAsync(ScenarioRunner.ClusterCheckIntervalMicros).ConfigureAwait(false);
         }
     }
 }

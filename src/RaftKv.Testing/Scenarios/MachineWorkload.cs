@@ -18,7 +18,7 @@ public abstract class MachineWorkload<TMachine> : Workload
     /// <value>
     /// At least <see cref="Workload.FormatMin"/>, which is the default. For <see cref="KeyValueStateMachine"/>, the default is its newest format.
     /// </value>
-    protected override int FormatMax => typeof(TMachine) == typeof(KeyValueStateMachine) ? SimulatedBuilds.KeyValueFormatMax : base.FormatMax;
+    protected override int FormatMax => typeof(TMachine) == typeof(KeyValueStateMachine) ? SimulatedBuildCatalog.KeyValueFormatMax : base.FormatMax;
 
     /// <summary>Opens a member's state machine. An in-memory one starts empty each time, and is rebuilt from the log.</summary>
     /// <param name="directory">The member's directory. Flushed data survives its crashes.</param>

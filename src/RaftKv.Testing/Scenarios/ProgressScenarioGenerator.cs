@@ -3,7 +3,8 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// Draws scenarios for <see cref="ProgressChecker"/>. Disks and links become slow and stay slow, and one member suffers a fault that lasts or recurs.
+/// Draws scenarios for <see cref="ProgressUnderFaultsChecker"/>. Disks and links become slow and stay slow, and one member suffers a fault that lasts
+/// or recurs.
 /// </summary>
 internal sealed class ProgressScenarioGenerator
 {
@@ -25,7 +26,7 @@ internal sealed class ProgressScenarioGenerator
     private readonly bool _hasWitness;
     private readonly int _memberCount;
     private readonly long _flushMicros;
-    private readonly long _runMicros;
+    private readonly long _runDurationMicros;
 
     private ProgressScenarioGenerator(SplittableRandom random, bool hasWitness)
     {
@@ -33,7 +34,7 @@ internal sealed class ProgressScenarioGenerator
         _hasWitness = hasWitness;
         _memberCount = (random.Chance(0.8) ? 3 : 5) - (hasWitness ? 1 : 0);
         _flushMicros = random.Chance(0.55) ? FlushMicrosChoices[random.Next(FlushMicrosChoices.Length)] : 0;
-        _runMicros = FaultStartMicros + 12_000_000 + (2 * _flushMicros);
+        _runDurationMicros = FaultStartMicros + 12_000_000 + (2 * _flushMicros);
     }
 
     /// <summary>Returns the scenario for one seed in six. For the other seeds it returns null, and they run short faults of every kind.</summary>
@@ -45,16 +46,16 @@ internal sealed class ProgressScenarioGenerator
     }
 
     /// <summary>The maximum number of bytes that the bulk clients write in the given time.</summary>
-    public static long BulkBytesDuring(long micros) => BulkWriteBytes * (1 + (micros / BulkWriteIntervalMicros));
+    public static long MaxBulkBytesWrittenIn(long micros) => BulkWriteBytes * (1 + (micros / BulkWriteIntervalMicros));
 
     private Scenario Build(ulong seed, Workload workload)
     {
         Scenario faultFreeScenario = workload.ExtendScenario(ScenarioGenerator.Generate(seed, workload, new SwarmOptions
         {
             Members = _memberCount,
-            RunMicros = _runMicros,
+            RunMicros = _runDurationMicros,
             ActionsPerSecond = 1 + (3 * _random.NextDouble()),
-            Build = SimulatedBuilds.FirstBuild + _random.Next(SimulatedBuilds.LastBuild),
+            Build = SimulatedBuildCatalog.FirstBuild + _random.Next(SimulatedBuildCatalog.LastBuild),
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
             FaultsPerSecond = new Dictionary<string, double>(),
         }));
@@ -69,7 +70,7 @@ internal sealed class ProgressScenarioGenerator
         }
         // Leave out the workload's own faults, because they could hit a second member and take the quorum.
         IEnumerable<ScenarioStep> steps = faultFreeScenario.Steps.Where(step => step.IsAction).Concat(_steps);
-        Scenario scenario = faultFreeScenario.With([.. steps.Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
+        Scenario scenario = faultFreeScenario.With([.. steps.Where(step => step.AtMicros < _runDurationMicros).OrderBy(step => step.AtMicros)]);
         // With TightMemoryBudget, requests time out after a second, which is too short for slow disks.
         scenario.StoreFeatures &= ~StoreFeatures.TightMemoryBudget;
         scenario.RequiresProgress = true;
@@ -157,7 +158,7 @@ internal sealed class ProgressScenarioGenerator
         AddStep(atMicros + 1_000_000, $"narrow {victim} {4096 << _random.Next(2)}");
         if (_random.Chance(0.3))
             AddRecurringFaults(atMicros + 3_000_000, victim);
-        for (long nextWriteMicros = FaultStartMicros; nextWriteMicros < _runMicros; nextWriteMicros += BulkWriteIntervalMicros)
+        for (long nextWriteMicros = FaultStartMicros; nextWriteMicros < _runDurationMicros; nextWriteMicros += BulkWriteIntervalMicros)
             AddStep(
                 nextWriteMicros, $"do bulk{nextWriteMicros / BulkWriteIntervalMicros % 8} {1 + _random.Next(_memberCount)} bulk {BulkWriteBytes}");
     }
@@ -171,7 +172,7 @@ internal sealed class ProgressScenarioGenerator
 
     private void AddRecurringFaults(long atMicros, int victim)
     {
-        for (; atMicros < _runMicros; atMicros += 200_000 + _random.Next(2_500_000))
+        for (; atMicros < _runDurationMicros; atMicros += 200_000 + _random.Next(2_500_000))
         {
             (string fault, string recovery) = RecurringFaults[_random.Next(RecurringFaults.Length)];
             AddStep(atMicros, $"{fault} {victim}");

@@ -29,7 +29,7 @@ public sealed class Scenario
 
     /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1. Members of the first build do not compare their states.</value>
-    public int Build { get; init; } = SimulatedBuilds.FirstBuild;
+    public int Build { get; init; } = SimulatedBuildCatalog.FirstBuild;
 
     /// <summary>How often members compare their states (<see cref="SimulatedClusterOptions.AttestationTicks"/>).</summary>
     /// <value>Ticks; default 0: never.</value>
@@ -52,7 +52,7 @@ public sealed class Scenario
     internal int ExtraGroupCount { get; set; }
 
     /// <summary>
-    /// Whether <see cref="ProgressChecker"/> runs. The faults must then leave a quorum unaffected. As text it is <c>progress 1</c>.
+    /// Whether <see cref="ProgressUnderFaultsChecker"/> runs. The faults must then leave a quorum unaffected. As text it is <c>progress 1</c>.
     /// </summary>
     internal bool RequiresProgress { get; set; }
 
@@ -87,7 +87,7 @@ public sealed class Scenario
     {
         StringBuilder text = new();
         text.Append(CultureInfo.InvariantCulture, $"{Header}\nseed {Seed}\nmembers {Members}\nrun {RunMicros}\n");
-        if (Build != SimulatedBuilds.FirstBuild)
+        if (Build != SimulatedBuildCatalog.FirstBuild)
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
         if (ExtraGroupCount > 0)
             text.Append(CultureInfo.InvariantCulture, $"groups {ExtraGroupCount}\n");
@@ -140,7 +140,7 @@ public sealed class Scenario
             ExtraGroupCount = settings.ContainsKey("groups") ? ParseSetting<int>(settings, "groups") : 0,
             RequiresProgress = settings.ContainsKey("progress") && ParseSetting<int>(settings, "progress") != 0,
             RunMicros = ParseSetting<long>(settings, "run"),
-            Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuilds.FirstBuild,
+            Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuildCatalog.FirstBuild,
             AttestationTicks = settings.ContainsKey("attests") ? ParseSetting<int>(settings, "attests") : 0,
             HoldsFormat = settings.ContainsKey("holds") && ParseSetting<int>(settings, "holds") != 0,
             EntryWindowBytes = settings.ContainsKey("window")

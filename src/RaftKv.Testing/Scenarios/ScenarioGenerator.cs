@@ -29,7 +29,7 @@ internal static class ScenarioGenerator
     };
 
     public static Scenario Generate(ulong seed, Workload workload) =>
-        (workload.ChecksProgress ? ProgressScenarioGenerator.TryGenerate(seed, workload) : null)
+        (workload.UsesProgressScenarios ? ProgressScenarioGenerator.TryGenerate(seed, workload) : null)
         ?? workload.ExtendScenario(Generate(seed, workload, SwarmOptions.Generate(new SplittableRandom(seed).Fork("swarm"))));
 
     public static Scenario Generate(ulong seed, Workload workload, SwarmOptions swarm)
@@ -77,19 +77,19 @@ internal static class ScenarioGenerator
         int otherMember = 1 + random.Next(memberCount);
         yield return new ScenarioStep(atMicros, fault switch
         {
-            "clock" => Format($"clock {member} {50 + random.Next(150)}"),
-            "clog" or "cut" or "refuse" or "reject" => Format($"{fault} {member} {otherMember}"),
+            "clock" => FormatInvariant($"clock {member} {50 + random.Next(150)}"),
+            "clog" or "cut" or "refuse" or "reject" => FormatInvariant($"{fault} {member} {otherMember}"),
             "activate" or "come" => fault,
-            "jump" => Format($"jump {member} {1 + random.Next(60)}"),
-            "part" => Format($"part {1 + random.Next((1 << memberCount) - 1)}"),
-            "power" or "storepower" => Format($"{fault} {member} {1 + random.Next(40)}"),
-            "flushpower" => Format($"{fault} {member} {1 + random.Next(6)}"),
-            "installpower" => Format($"{fault} {1 + random.Next(12)}"),
-            "rot" or "logrot" or "distort" => Format($"{fault} {member} {random.Next(1 << 20)}"),
-            "memory" => Format($"memory {member} {(random.Chance(0.3) ? 0 : random.Next(2000))}"),
-            "slow" => Format($"slow {member} {10_000 << random.Next(5)}"),
+            "jump" => FormatInvariant($"jump {member} {1 + random.Next(60)}"),
+            "part" => FormatInvariant($"part {1 + random.Next((1 << memberCount) - 1)}"),
+            "power" or "storepower" => FormatInvariant($"{fault} {member} {1 + random.Next(40)}"),
+            "flushpower" => FormatInvariant($"{fault} {member} {1 + random.Next(6)}"),
+            "installpower" => FormatInvariant($"{fault} {1 + random.Next(12)}"),
+            "rot" or "logrot" or "distort" => FormatInvariant($"{fault} {member} {random.Next(1 << 20)}"),
+            "memory" => FormatInvariant($"memory {member} {(random.Chance(0.3) ? 0 : random.Next(2000))}"),
+            "slow" => FormatInvariant($"slow {member} {10_000 << random.Next(5)}"),
             "weather" => NetworkFaultStep(random),
-            _ => Format($"{fault} {member}"),
+            _ => FormatInvariant($"{fault} {member}"),
         });
         foreach (string recoveryStep in RecoverySteps(fault, member))
         {
@@ -102,19 +102,19 @@ internal static class ScenarioGenerator
     private static string[] RecoverySteps(string fault, int member) => fault switch
     {
         "crash" or "flushfails" or "flushpower" or "kill" or "power" or "rot" or "loses" or "stop" or "storepower"
-            or "strays" or "wipe" or "writefails" => [Format($"start {member}")],
-        "logrot" or "logloses" or "logstrays" => [Format($"kill {member}"), Format($"start {member}")],
-        "copy" => [Format($"restore {member}"), Format($"start {member}")],
-        "demote" => [Format($"promote {member}")],
-        "downgrade" => [Format($"upgrade {member}")],
+            or "strays" or "wipe" or "writefails" => [FormatInvariant($"start {member}")],
+        "logrot" or "logloses" or "logstrays" => [FormatInvariant($"kill {member}"), FormatInvariant($"start {member}")],
+        "copy" => [FormatInvariant($"restore {member}"), FormatInvariant($"start {member}")],
+        "demote" => [FormatInvariant($"promote {member}")],
+        "downgrade" => [FormatInvariant($"upgrade {member}")],
         "installpower" => ["revive"],
         "cut" or "clog" or "isolate" or "part" or "reject" => ["mend"],
-        "fill" => [Format($"empty {member}")],
-        "hang" => [Format($"unhang {member}")],
-        "pause" => [Format($"resume {member}")],
-        "memory" => [Format($"room {member}")],
-        "slow" => [Format($"slow {member} 2000")],
-        "clock" => [Format($"clock {member} 100")],
+        "fill" => [FormatInvariant($"empty {member}")],
+        "hang" => [FormatInvariant($"unhang {member}")],
+        "pause" => [FormatInvariant($"resume {member}")],
+        "memory" => [FormatInvariant($"room {member}")],
+        "slow" => [FormatInvariant($"slow {member} 2000")],
+        "clock" => [FormatInvariant($"clock {member} 100")],
         _ => [],
     };
 
@@ -123,15 +123,15 @@ internal static class ScenarioGenerator
     {
         int firstMemberIndex = random.Next(memberCount);
         for (int i = 0; i < memberCount; i++, atMicros += RandomDelayMicros(random, UpgradeIntervalSeconds * 1_000_000))
-            yield return new ScenarioStep(atMicros, Format($"upgrade {1 + ((firstMemberIndex + i) % memberCount)}"));
+            yield return new ScenarioStep(atMicros, FormatInvariant($"upgrade {1 + ((firstMemberIndex + i) % memberCount)}"));
     }
 
     private static string NetworkFaultStep(SplittableRandom random) => random.Chance(0.3)
         ? "weather 0 0 0 0 500"
-        : Format(
+        : FormatInvariant(
             $"weather {DrawRate(random, 250)} {DrawRate(random, 200)} {DrawRate(random, 100)} {DrawRate(random, 50)} {500 + random.Next(60_000)}");
 
     private static int DrawRate(SplittableRandom random, int max) => random.Chance(0.5) ? random.Next(max) : 0;
 
-    private static string Format(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+    private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

@@ -13,7 +13,7 @@ namespace RaftKv.Testing.Scenarios;
 internal sealed class ScenarioRunner : IDisposable
 {
     /// <summary>The virtual time between two checks of the whole cluster.</summary>
-    public const long PollMicros = 100_000;
+    public const long ClusterCheckIntervalMicros = 100_000;
 
     private const long ShortLogBytes = 4 * 1024;
     private const long LongLogBytes = 1024 * 1024;
@@ -25,7 +25,7 @@ internal sealed class ScenarioRunner : IDisposable
     private readonly SplittableRandom _random;
     private readonly SortedSet<string> _busyClients = new(StringComparer.Ordinal);
     private readonly SortedDictionary<NodeId, IStateMachine> _machines = [];
-    private ProgressChecker? _progressChecker;
+    private ProgressUnderFaultsChecker? _progressChecker;
     private Exception? _failure;
     private long _actionCount;
 
@@ -40,7 +40,7 @@ internal sealed class ScenarioRunner : IDisposable
             Seed = scenario.Seed,
             Members = scenario.Members,
             OpenMachine = OpenStateMachine,
-            HasLogStores = scenario.StoreFeatures.HasFlag(StoreFeatures.LogStores),
+            UsesCustomLogStores = scenario.StoreFeatures.HasFlag(StoreFeatures.LogStores),
             Formats = workload.FormatsOfBuild(scenario.Build),
             AttestationTicks = scenario.AttestationTicks,
             RaisesFormat = !scenario.HoldsFormat,
@@ -54,15 +54,15 @@ internal sealed class ScenarioRunner : IDisposable
         })
         {
             TraceLine = traceLine,
-            OnApplied = CheckNodeState,
+            OnBatchApplied = CheckNodeState,
         };
         _faultTracker = new FaultTracker(Cluster);
         Cluster.Network.MaySendSnapshot = _faultTracker.MaySendSnapshot;
-        _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.FormatsOfBuild, workload.DrainAsync)
+        _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.FormatsOfBuild, workload.DrainBeforeShutdownAsync)
         {
-            OnInstallPowerCut = member => _progressChecker?.MarkFaulty(member),
+            OnPowerCutDuringInstall = member => _progressChecker?.MarkFaulty(member),
         };
-        new MemberFailureChecker(Cluster, _faultTracker, _faultInjector).Subscribe();
+        new UnexpectedFailureChecker(Cluster, _faultTracker, _faultInjector).SubscribeToClusterEvents();
     }
 
     public SimulatedCluster Cluster { get; }
@@ -83,7 +83,7 @@ internal sealed class ScenarioRunner : IDisposable
     /// <summary>Whether a member's stored state was damaged.</summary>
     public bool IsDamaged(SimulatedNode node) => _faultTracker.IsDamaged(node.Id);
 
-    /// <inheritdoc cref="ProgressChecker.OnDamageFound"/>
+    /// <inheritdoc cref="ProgressUnderFaultsChecker.OnDamageFound"/>
     public void OnDamageFound(SimulatedNode node, Func<bool> isRepaired) => _progressChecker?.OnDamageFound(node, isRepaired);
 
     /// <summary>Lets virtual time pass.</summary>
@@ -107,7 +107,7 @@ internal sealed class ScenarioRunner : IDisposable
         try
         {
             RunSafetyPhase();
-            new LivenessChecker(this, _scenario, _workload, _faultTracker, _faultInjector, _random).Verify();
+            new LivenessChecker(this, _scenario, _workload, _faultTracker, _faultInjector, _random).HealAndVerifyConvergence();
             failure = FormatViolations(_workload.Judge());
         }
         catch (Exception e)
@@ -128,12 +128,12 @@ internal sealed class ScenarioRunner : IDisposable
             TraceHash = Cluster.Trace.Value,
             SimulatedMicros = Cluster.NowMicros,
             Actions = _actionCount,
-            Commands = Cluster.InvariantChecker.CommandCount,
+            Commands = Cluster.InvariantChecker.AppliedCommandCount,
         };
     }
 
     /// <summary>Stops a node permanently.</summary>
-    public void ShutDown(SimulatedNode node)
+    public void StopNodePermanently(SimulatedNode node)
     {
         node.Crash();
         if (_machines.Remove(node.Id, out IStateMachine? machine))
@@ -148,19 +148,19 @@ internal sealed class ScenarioRunner : IDisposable
     {
         foreach (ScenarioStep step in _scenario.Steps)
             Cluster.Events.ScheduleAfter(step.AtMicros, () => RunStep(step));
-        _progressChecker = _scenario.RequiresProgress ? new ProgressChecker(this, _scenario, _workload) : null;
-        _progressChecker?.Begin();
-        for (long atMicros = 0; atMicros < _scenario.RunMicros; atMicros += PollMicros)
+        _progressChecker = _scenario.RequiresProgress ? new ProgressUnderFaultsChecker(this, _scenario, _workload) : null;
+        _progressChecker?.StartClients();
+        for (long atMicros = 0; atMicros < _scenario.RunMicros; atMicros += ClusterCheckIntervalMicros)
         {
-            AdvanceTime(Math.Min(PollMicros, _scenario.RunMicros - atMicros));
+            AdvanceTime(Math.Min(ClusterCheckIntervalMicros, _scenario.RunMicros - atMicros));
             _progressChecker?.Check();
         }
-        _progressChecker?.Finish();
+        _progressChecker?.RunFinalRequestsAndRepairs();
         if (_scenario.HoldsFormat && !_faultInjector.WasFormatActivationRequested
-            && Cluster.InvariantChecker.NewestFormat != Cluster.Options.Formats.Min)
+            && Cluster.InvariantChecker.NewestSeenFormat != Cluster.Options.Formats.Min)
         {
             throw new SimulationException(
-                $"Seed {_scenario.Seed}: log format {Cluster.InvariantChecker.NewestFormat} is in use, although it was never activated.");
+                $"Seed {_scenario.Seed}: log format {Cluster.InvariantChecker.NewestSeenFormat} is in use, although it was never activated.");
         }
     }
 
@@ -168,7 +168,7 @@ internal sealed class ScenarioRunner : IDisposable
     public void AdvanceTime(long micros)
     {
         Cluster.Run(micros);
-        _workload.Poll(fault: null);
+        _workload.ObserveCluster(fault: null);
         if (_failure is not null)
             throw new SimulationException($"Seed {_scenario.Seed}: {_failure.Message}", _failure);
     }
@@ -179,23 +179,23 @@ internal sealed class ScenarioRunner : IDisposable
         {
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
             // Resolve the leader only once, because the fault may depose it.
-            string fault = ResolveLeader(step.Words);
+            string fault = ReplaceLeaderPlaceholder(step.Words);
             _faultInjector.RunStep(fault);
             _progressChecker?.RecordStep(fault);
-            _workload.Poll(fault);
+            _workload.ObserveCluster(fault);
             return;
         }
         string[] words = step.Words.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries);
-        SimulatedNode node = Cluster.Node(new NodeId(long.Parse(ResolveLeader(words[2]), CultureInfo.InvariantCulture)));
+        SimulatedNode node = Cluster.Node(new NodeId(long.Parse(ReplaceLeaderPlaceholder(words[2]), CultureInfo.InvariantCulture)));
         _progressChecker?.RecordStep(node, words[3]);
         if (node.IsWorking && _busyClients.Add(words[1]))
-            _ = FailRunOnErrorAsync(ActAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
+            _ = FailRunOnErrorAsync(RunClientActionAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
     }
 
-    private string ResolveLeader(string words) =>
+    private string ReplaceLeaderPlaceholder(string words) =>
         words.Replace("leader", (Cluster.Leader ?? Cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
 
-    private async Task ActAsync(string client, SimulatedNode node, string actionText, SplittableRandom random)
+    private async Task RunClientActionAsync(string client, SimulatedNode node, string actionText, SplittableRandom random)
     {
         _actionCount++;
         Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} at n{node.Id}: {actionText}");

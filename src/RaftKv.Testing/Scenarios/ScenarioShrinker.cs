@@ -9,16 +9,16 @@ namespace RaftKv.Testing.Scenarios;
 internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
 {
     /// <summary>The number of scenarios that were tried.</summary>
-    public int RunCount { get; private set; }
+    public int TriedScenarioCount { get; private set; }
 
     public Scenario Shrink(Scenario scenario)
     {
         List<ScenarioStep> steps = [.. scenario.Steps];
         bool hasRemovedSteps = true;
-        while (hasRemovedSteps && RunCount < runsMax)
+        while (hasRemovedSteps && TriedScenarioCount < runsMax)
         {
             hasRemovedSteps = false;
-            for (int chunkSize = Math.Max(1, steps.Count / 2); chunkSize >= 1 && RunCount < runsMax; chunkSize /= 2)
+            for (int chunkSize = Math.Max(1, steps.Count / 2); chunkSize >= 1 && TriedScenarioCount < runsMax; chunkSize /= 2)
                 hasRemovedSteps |= TryRemoveSteps(scenario, steps, chunkSize);
         }
         return TrimDuration(scenario.With(steps));
@@ -27,11 +27,11 @@ internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
     private bool TryRemoveSteps(Scenario scenario, List<ScenarioStep> steps, int chunkSize)
     {
         bool hasRemovedSteps = false;
-        for (int start = Math.Max(0, steps.Count - chunkSize); start >= 0 && RunCount < runsMax;)
+        for (int start = Math.Max(0, steps.Count - chunkSize); start >= 0 && TriedScenarioCount < runsMax;)
         {
             int count = Math.Min(chunkSize, steps.Count - start);
             List<ScenarioStep> candidate = [.. steps[..start], .. steps[(start + count)..]];
-            if (count > 0 && Fails(scenario.With(candidate)))
+            if (count > 0 && StillFails(scenario.With(candidate)))
             {
                 steps.RemoveRange(start, count);
                 hasRemovedSteps = true;
@@ -46,12 +46,12 @@ internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
     {
         long endMicros = scenario.Steps.Count == 0 ? 0 : scenario.Steps[^1].AtMicros + 1;
         Scenario shorterScenario = scenario.With(endMicros, scenario.Steps);
-        return RunCount < runsMax && Fails(shorterScenario) ? shorterScenario : scenario;
+        return TriedScenarioCount < runsMax && StillFails(shorterScenario) ? shorterScenario : scenario;
     }
 
-    private bool Fails(Scenario scenario)
+    private bool StillFails(Scenario scenario)
     {
-        RunCount++;
+        TriedScenarioCount++;
         return fails(scenario);
     }
 }

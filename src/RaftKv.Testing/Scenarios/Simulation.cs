@@ -17,10 +17,10 @@ public sealed class Simulation(Func<Workload> workload)
     public const int RunsPerUndecided = 100;
 
     /// <summary>Draws the scenarios instead of <see cref="ScenarioGenerator"/>.</summary>
-    internal Func<ulong, Scenario>? Generator { get; init; }
+    internal Func<ulong, Scenario>? CustomScenarioGenerator { get; init; }
 
     /// <summary>The scenario of a seed.</summary>
-    public Scenario Scenario(ulong seed) => Generator?.Invoke(seed) ?? ScenarioGenerator.Generate(seed, workload());
+    public Scenario Scenario(ulong seed) => CustomScenarioGenerator?.Invoke(seed) ?? ScenarioGenerator.Generate(seed, workload());
 
     /// <summary>Generates the scenario of a seed with the given options instead of random ones.</summary>
     public Scenario Scenario(ulong seed, SwarmOptions swarm)

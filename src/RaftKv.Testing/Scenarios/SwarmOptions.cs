@@ -21,7 +21,7 @@ public sealed class SwarmOptions
 
     /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1.</value>
-    public int Build { get; init; } = SimulatedBuilds.FirstBuild;
+    public int Build { get; init; } = SimulatedBuildCatalog.FirstBuild;
 
     /// <summary>How often members compare their states.</summary>
     /// <value>Ticks; default 0: never.</value>
@@ -59,7 +59,7 @@ public sealed class SwarmOptions
             Members = random.NextDouble() switch { < 0.70 => 3, < 0.90 => 5, < 0.94 => 1, < 0.97 => 2, _ => 4 },
             RunMicros = 4_000_000 + random.Next(8_000_000),
             ActionsPerSecond = 10 + (random.NextDouble() * 40),
-            Build = SimulatedBuilds.FirstBuild + random.Next(SimulatedBuilds.LastBuild),
+            Build = SimulatedBuildCatalog.FirstBuild + random.Next(SimulatedBuildCatalog.LastBuild),
             AttestationTicks = random.NextDouble() switch { < 0.4 => 0, < 0.7 => 20 + random.Next(40), _ => 1 + random.Next(5) },
             HoldsFormat = random.Chance(0.25),
             EntryWindowBytes = random.Chance(0.3) ? random.Next(4096) : SimulatedClusterOptions.DefaultEntryWindowBytes,

@@ -101,12 +101,12 @@ public abstract class Workload
     /// <summary>
     /// Whether some seeds use <see cref="ProgressScenarioGenerator"/>. The workload must then support the actions <c>bulk</c> and <c>verify</c>.
     /// </summary>
-    internal virtual bool ChecksProgress => false;
+    internal virtual bool UsesProgressScenarios => false;
 
     /// <inheritdoc cref="ScenarioRunner.SlowDiskTimeoutMicros"/>
     internal long SlowDiskTimeoutMicros => Runner.SlowDiskTimeoutMicros;
 
-    /// <inheritdoc cref="ProgressChecker.OnDamageFound"/>
+    /// <inheritdoc cref="ProgressUnderFaultsChecker.OnDamageFound"/>
     internal void OnDamageFound(SimulatedNode node, Func<bool> isRepaired) => Runner.OnDamageFound(node, isRepaired);
 
     /// <summary>Adds steps to a generated scenario.</summary>
@@ -114,15 +114,15 @@ public abstract class Workload
 
     /// <summary>Lets the workload observe the cluster, at a fixed interval and after every fault.</summary>
     /// <param name="fault">The step that has just run, or null.</param>
-    internal virtual void Poll(string? fault)
+    internal virtual void ObserveCluster(string? fault)
     {
     }
 
     /// <summary>Does what a member's application does before a graceful shutdown.</summary>
-    internal virtual Task DrainAsync(SimulatedNode node) => Task.CompletedTask;
+    internal virtual Task DrainBeforeShutdownAsync(SimulatedNode node) => Task.CompletedTask;
 
     /// <summary>Whether the workload is completing its work after the faults. It has its own deadline for that.</summary>
-    internal virtual bool IsFinishing => false;
+    internal virtual bool IsFinishingAfterFaults => false;
 
     /// <summary>What <see cref="IsSettled"/> last waited for, or null.</summary>
     internal string? AwaitedCondition { get; set; }
@@ -137,7 +137,7 @@ public abstract class Workload
     internal long TickMicros => Runner.Cluster.Options.TickMicros;
 
     /// <summary>Returns the log formats that a build supports.</summary>
-    internal LogFormatRange FormatsOfBuild(int build) => SimulatedBuilds.Formats(build, FormatMin, FormatMax);
+    internal LogFormatRange FormatsOfBuild(int build) => SimulatedBuildCatalog.SupportedFormatsOf(build, FormatMin, FormatMax);
 
     internal void Attach(ScenarioRunner runner) => _runner = runner;
 }

@@ -24,13 +24,13 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
 
     /// <summary>The revision of the newest erasure that any member has applied.</summary>
     public long ErasedRevision => _erasedRevision = workload.Cluster.Nodes
-        .Select(static node => (node.Machine as KeyValueStateMachine)?.Erasure.Revision ?? 0).Append(_erasedRevision).Max();
+        .Select(static node => (node.Machine as KeyValueStateMachine)?.AppliedErasureRecord.Revision ?? 0).Append(_erasedRevision).Max();
 
     /// <summary>Adds secrets and erasures to some scenarios, and power failures that are likely to interrupt the erasures.</summary>
     public static Scenario AddErasureSteps(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("erasures");
-        if (!random.Chance(scenario.Build == SimulatedBuilds.LastBuild ? 0.5 : 0.1))
+        if (!random.Chance(scenario.Build == SimulatedBuildCatalog.LastBuild ? 0.5 : 0.1))
             return scenario;
         List<ScenarioStep> steps = [.. scenario.Steps];
         void AddStep(long atMicros, FormattableString words) => steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant(words)));
@@ -51,7 +51,7 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
     }
 
     /// <summary>Puts a secret in a key and a value, and deletes it with a response that its session keeps.</summary>
-    public async Task WriteSecretAsync(string client, SimulatedNode node, string marker, long paddingLength)
+    public async Task PutAndDeleteSecretAsync(string client, SimulatedNode node, string marker, long paddingLength)
     {
         (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)paddingLength));
         // A page may store the beginning of a key apart from its rest.
@@ -59,9 +59,9 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         int proposalCount = 0;
         void CountProposal(ReadOnlyMemory<byte> command) => proposalCount += command.Span.IndexOf(pattern) >= 0 ? 1 : 0;
         workload.Cluster.OnProposing += CountProposal;
-        StoreAnswer? deleteResponse = await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
+        StoreAnswer? deleteResponse = await workload.CallAndRecordAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
             ? null
-            : await workload.CallAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
+            : await workload.CallAndRecordAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
         workload.Cluster.OnProposing -= CountProposal;
         if (deleteResponse is { Succeeded: true })
             _secrets.Add((pattern, deleteResponse.Revision, WasRetried: proposalCount > 2));
@@ -80,22 +80,24 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         ErasureStatus status = await erasureTask.ConfigureAwait(false);
         IEnumerable<SimulatedNode> finishedMembers = workload.TrustedMembers().Where(
             member => status.Members.Any(report => report.NodeId == member.Id && report.IsDone));
-        if (finishedMembers.SelectMany(member => FindSecrets(member, status.Revision)).FirstOrDefault() is { } violation)
+        if (finishedMembers.SelectMany(member => FindUnerasedSecrets(member, status.Revision)).FirstOrDefault() is { } violation)
             throw new SimulationException(violation);
     }
 
     /// <summary>Whether every sound member has finished the last erasure that was requested, even if its caller has crashed.</summary>
-    public bool IsSettled()
+    public bool IsLastErasureFinished()
     {
         if (workload.TrustedMembers().FirstOrDefault() is not { } member)
             return true;
         // The watches learn of a revision without changes only with the next change.
-        if (MachineOf(member).Erasure.RequestedRevision == MachineOf(member).Store.Revision && !_isWriting)
+        if (MachineOf(member).AppliedErasureRecord.RequestedRevision == MachineOf(member).Store.Revision && !_isWriting)
             workload.FailRunOnError(WriteAsync(member));
-        return MachineOf(member).Erasure.PendingRevision == 0 && (ErasedRevision == 0 || workload.TrustedMembers().All(HasFinishedErasure));
+        return MachineOf(member).AppliedErasureRecord.PendingRequestRevision == 0
+            && (ErasedRevision == 0 || workload.TrustedMembers().All(HasFinishedErasure));
     }
 
-    public IEnumerable<string> FindViolations() => workload.TrustedMembers().SelectMany(node => FindSecrets(node, MachineOf(node).Erasure.Revision));
+    public IEnumerable<string> FindViolations() =>
+        workload.TrustedMembers().SelectMany(node => FindUnerasedSecrets(node, MachineOf(node).AppliedErasureRecord.Revision));
 
     private static KeyValueStateMachine MachineOf(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 
@@ -117,12 +119,12 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
     }
 
     // A distorted state may have kept a secret. The simulated log store cannot erase, and members report that.
-    private IEnumerable<string> FindSecrets(SimulatedNode node, long revision)
+    private IEnumerable<string> FindUnerasedSecrets(SimulatedNode node, long revision)
     {
-        SimulatedDisk disk = node.Disk.CopyFlushed();
+        SimulatedDisk disk = node.Disk.CopyWithOnlyFlushedData();
         return workload.HasEverDiverged ? [] :
             from path in disk.Files()
-            where path != SimulatedLogStore.Path
+            where path != SimulatedLogStore.JournalFilePath
             let content = disk.ReadFile(path)
             from secret in _secrets
             // The abandoned attempt of a retried write can enter the log at any later time. It never reaches the store.

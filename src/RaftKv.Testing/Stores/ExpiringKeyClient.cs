@@ -14,23 +14,23 @@ namespace RaftKv.Testing.Stores;
 internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, long ttlMillis)
 {
     /// <summary>The prefix of these keys.</summary>
-    public const string Prefix = "~expiring/";
+    public const string KeyPrefix = "~expiring/";
 
     private const long PollMicros = 20_000;
 
     // Shorter than any request timeout. If a call returns more than this long after its write, it may have failed to renew the lease.
     private const long RenewalMicrosMax = 400_000;
 
-    private readonly byte[] _key = KeyRange.ToUtf8(Prefix + name);
+    private readonly byte[] _key = KeyRange.ToUtf8(KeyPrefix + name);
 
     // The last time at which no member had the key, and the revision that wrote it.
-    private long _keyLastAbsentAt = workload.Now;
+    private long _keyLastAbsentAt = workload.VirtualNowMicros;
     private long? _keyRevision;
 
     // Leases expire by the leader's clock, so scale by the fastest clock. The check is suspended if a leader has diverged, because it may expire any
     // lease.
-    private double _clockScale = 1;
-    private bool _isCheckSuspended;
+    private double _fastestClockScale = 1;
+    private bool _isExpiryCheckSuspended;
 
     /// <summary>Adds these clients to half of the random scenarios. They come in bursts, so that they share leases.</summary>
     public static Scenario AddExpirySteps(Scenario scenario)
@@ -55,11 +55,12 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
     {
         if (!node.IsWorking)
             return;
-        (KeyValueStore store, long startMicros) = (workload.StoreOf(node), workload.Now);
+        (KeyValueStore store, long startMicros) = (workload.StoreOf(node), workload.VirtualNowMicros);
         PutOptions options = new() { TimeToLive = TimeSpan.FromMilliseconds(ttlMillis) };
-        Transaction innerTransaction = Transaction.When(Compare.Version(Prefix + name).Greater(0)).Else(Operation.Put(Prefix + name, "", options));
+        Transaction innerTransaction = Transaction.When(Compare.Version(KeyPrefix + name).Greater(0)).Else(
+            Operation.Put(KeyPrefix + name, "", options));
         Task putTask = random.Chance(0.5)
-            ? store.PutAsync(Prefix + name, "", options).AsTask()
+            ? store.PutAsync(KeyPrefix + name, "", options).AsTask()
             : store.TransactAsync(Transaction.Always(Operation.Nested(innerTransaction))).AsTask();
         for (Task putOrExitTask = KeyValueWorkload.WaitForTaskOrProcessExitAsync(putTask, node); !putOrExitTask.IsCompleted;)
         {
@@ -67,34 +68,35 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
             await Task.WhenAny(putOrExitTask, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
         }
         _ = FindMemberThatDeletedKey();
-        if (putTask.Exception?.GetBaseException() is { } error && !_isCheckSuspended
+        if (putTask.Exception?.GetBaseException() is { } error && !_isExpiryCheckSuspended
             && error is not (ObjectDisposedException or RaftKvException { Error: not RaftKvError.LeaseNotFound }))
         {
-            throw new SimulationException($"The put of {Prefix}{name} was refused: {error}");
+            throw new SimulationException($"The put of {KeyPrefix}{name} was refused: {error}");
         }
         bool isRenewed = putTask.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.StoreOf(node) == store
-            && store.Status.Fault is null && workload.Now - _keyLastAbsentAt < RenewalMicrosMax && workload.Now < startMicros + LifetimeMicros;
+            && store.Status.Fault is null && workload.VirtualNowMicros - _keyLastAbsentAt < RenewalMicrosMax
+            && workload.VirtualNowMicros < startMicros + LifetimeMicros;
         // The write has happened, even if the only member that applied it crashes, and the others lag.
         long keyLastAbsentAt = _keyLastAbsentAt;
-        while (isRenewed && !_isCheckSuspended && workload.Now < keyLastAbsentAt + LifetimeMicros)
+        while (isRenewed && !_isExpiryCheckSuspended && workload.VirtualNowMicros < keyLastAbsentAt + LifetimeMicros)
         {
-            if (FindMemberThatDeletedKey() is { } member && !_isCheckSuspended && workload.Now < keyLastAbsentAt + LifetimeMicros)
-                throw new SimulationException($"Member {member} deleted {Prefix}{name} before its time to live of {ttlMillis} ms had passed.");
+            if (FindMemberThatDeletedKey() is { } member && !_isExpiryCheckSuspended && workload.VirtualNowMicros < keyLastAbsentAt + LifetimeMicros)
+                throw new SimulationException($"Member {member} deleted {KeyPrefix}{name} before its time to live of {ttlMillis} ms had passed.");
             await workload.PauseAsync(PollMicros).ConfigureAwait(false);
         }
     }
 
-    private long LifetimeMicros => (long)(ttlMillis * 1000 * _clockScale);
+    private long LifetimeMicros => (long)(ttlMillis * 1000 * _fastestClockScale);
 
     // Returns a member that has applied the write and no longer has the key.
     private NodeId? FindMemberThatDeletedKey()
     {
-        _clockScale = Math.Min(_clockScale, workload.FastestClockScale);
+        _fastestClockScale = Math.Min(_fastestClockScale, workload.FastestClockScale);
         // Suspend the check if a majority of the wall clocks has jumped, because a new leader mistakes that for downtime. The number of voters
         // changes during a run, and can be one.
-        int jumpedClockCount = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0);
+        int jumpedClockCount = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockAheadMicros != 0);
         int? voterCount = workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length;
-        _isCheckSuspended |= !workload.AreAllMembersTrusted || 2 * jumpedClockCount > voterCount;
+        _isExpiryCheckSuspended |= !workload.AreAllMembersTrusted || 2 * jumpedClockCount > voterCount;
         foreach (SimulatedNode node in workload.TrustedMembers())
         {
             try
@@ -108,12 +110,12 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
             catch (StorageFailedException) when (node.Disk.IsOff)
             {
                 // The power failed during this read, so it is unknown whether the member had the key.
-                _isCheckSuspended = true;
+                _isExpiryCheckSuspended = true;
             }
         }
         // Advance the time only if all members were read. A damaged member is not read, but it may have applied the write and responded.
         if (_keyRevision is null && workload.AreAllMembersReadable)
-            _keyLastAbsentAt = workload.Now;
+            _keyLastAbsentAt = workload.VirtualNowMicros;
         return null;
     }
 }

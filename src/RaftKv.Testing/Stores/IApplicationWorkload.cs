@@ -10,17 +10,17 @@ namespace RaftKv.Testing.Stores;
 internal interface IApplicationWorkload
 {
     /// <summary>The quota of every member's store, or 0 for none.</summary>
-    long StoreBytesMax { get; }
+    long StoreQuotaBytes { get; }
 
     /// <summary>Runs a client action that begins with <c>app</c>.</summary>
-    Task ActAsync(string[] words, SimulatedNode node, SplittableRandom random);
+    Task RunClientActionAsync(string[] words, SimulatedNode node, SplittableRandom random);
 
-    /// <inheritdoc cref="Scenarios.Workload.Poll"/>
-    void Poll(string? fault);
+    /// <inheritdoc cref="Scenarios.Workload.ObserveCluster"/>
+    void ObserveCluster(string? fault);
 
     /// <summary>Stops the application's background work on a member that shuts down gracefully.</summary>
-    Task StopAsync(SimulatedNode node);
+    Task StopBackgroundWorkAsync(SimulatedNode node);
 
     /// <summary>Called once after all faults are healed. Completes the outstanding work and checks it, within a deadline of its own.</summary>
-    Task FinishAsync();
+    Task FinishAfterFaultsAsync();
 }

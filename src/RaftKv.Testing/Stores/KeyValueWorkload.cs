@@ -24,8 +24,8 @@ public sealed class KeyValueWorkload : Workload
     private const string CounterPrefix = "count/";
     private const string LockPrefix = "lock/";
     private const string FencedKeyPrefix = "fenced/";
-    private const long RetryMicros = 100_000;
-    private const long LockStepDelayMicrosMax = 40_000;
+    private const long RetryDelayMicros = 100_000;
+    private const long LockHolderPauseMicrosMax = 40_000;
     private const int FencedWritesPerLock = 3;
     private const long PollMicros = 150_000;
 
@@ -37,15 +37,15 @@ public sealed class KeyValueWorkload : Workload
     };
 
     // Every second member treats its store as larger than memory, so that members hold the same data in different files.
-    private static readonly MvccOptions LargeStoreOptions = new()
+    private static readonly MvccOptions LargerThanMemoryStoreOptions = new()
     {
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0, SettledBytesMax = 0,
     };
 
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
     private readonly SortedDictionary<string, string?> _lastSeenValues = new(StringComparer.Ordinal);
-    private readonly List<StoreWatcher> _watchers = [];
-    private readonly List<LongLivedRead> _longLivedReads = [];
+    private readonly List<SimulatedWatchClient> _watchers = [];
+    private readonly List<LongLivedReadChecker> _longLivedReads = [];
     private readonly Dictionary<string, ILockHolder> _lockHolders = [];
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _lastRevision = 1;
@@ -60,18 +60,18 @@ public sealed class KeyValueWorkload : Workload
     public History History { get; } = new();
 
     /// <inheritdoc/>
-    protected override int FormatMax => SimulatedBuilds.KeyValueFormatMax;
+    protected override int FormatMax => SimulatedBuildCatalog.KeyValueFormatMax;
 
-    internal override bool ChecksProgress => true;
+    internal override bool UsesProgressScenarios => true;
 
-    internal override bool IsFinishing => _finishTask is { IsCompleted: false };
+    internal override bool IsFinishingAfterFaults => _finishTask is { IsCompleted: false };
 
     internal IApplicationWorkload? Application { get; set; }
 
     private bool HasHistoryBound => StoreFeatures.HasFlag(StoreFeatures.BoundedHistory);
 
     // Near its quota, a store may drop all of a history that has the default bound. One value that fills it is also most of a small bound.
-    private bool HasQuota => Application?.StoreBytesMax > 0;
+    private bool HasQuota => Application?.StoreQuotaBytes > 0;
 
     private WriteOutcomeWorkload OutcomeWorkload => field ??= new WriteOutcomeWorkload(this);
 
@@ -82,9 +82,9 @@ public sealed class KeyValueWorkload : Workload
 
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
-        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? LargeStoreOptions : StoreOptions, wakesWatchesInline: true)
+        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? LargerThanMemoryStoreOptions : StoreOptions, wakesWatchesInline: true)
         {
-            SessionsMax = StoreFeatureSetup.SessionsMax(StoreFeatures),
+            SessionsMax = StoreFeatureConfigurator.SessionsMax(StoreFeatures),
             CleanupStepsPerRound = member.Value % 3 == 0 ? 64 : 4,
         };
 
@@ -92,7 +92,7 @@ public sealed class KeyValueWorkload : Workload
     public override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        foreach (LongLivedRead longLivedRead in _longLivedReads.Where(longLivedRead => longLivedRead.Member == member))
+        foreach (LongLivedReadChecker longLivedRead in _longLivedReads.Where(longLivedRead => longLivedRead.Member == member))
             longLivedRead.Dispose();
         _longLivedReads.RemoveAll(longLivedRead => longLivedRead.Member == member);
         _backupWorkload?.CloseCounter(member);
@@ -122,33 +122,33 @@ public sealed class KeyValueWorkload : Workload
         {
             ["watch", var pause] => AddWatcher(client, pause).WatchForeverAsync(node),
             ["backup", .. var step] => BackupAsync(step, node, random),
-            ["app", .. var step] when Application is not null => Application.ActAsync(step, node, random),
+            ["app", .. var step] when Application is not null => Application.RunClientActionAsync(step, node, random),
             ["open"] => OpenAccountsAsync(client, node),
-            ["outcome", var kind, var number] => OutcomeWorkload.ActAsync(client, node, kind, ParseLong(number), random),
-            ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
-            ["del", var key] => CallAsync(client, node, $"del {key}"),
-            ["get", var key] => CallAsync(client, node, $"get {key}"),
-            ["stale", var key] => CallAsync(client, node, $"stale get {key}"),
-            ["look", var key] => CallAsync(client, node, $"txn {LastSeenValueCondition(key)} ? get {key} : get pair/{key} ; get {key}"),
-            ["audit"] => CallAsync(client, node, $"{(random.Chance(0.3) ? "stale " : "")}range {AccountPrefix} {AccountRangeEnd}"),
-            ["past", var revisionsBack] => CallAsync(client, node, $"@{PastRevision(revisionsBack)} range a z"),
-            ["swap", var key, var value] => CallAsync(client, node, $"txn {LastSeenValueCondition(key)} ? put {key} {value} : get {key}"),
-            ["both", var key, var value] => CallAsync(
+            ["outcome", var kind, var number] => OutcomeWorkload.RunClientActionAsync(client, node, kind, ParseLong(number), random),
+            ["put", var key, var value] => CallAndRecordAsync(client, node, $"put {key} {value}"),
+            ["del", var key] => CallAndRecordAsync(client, node, $"del {key}"),
+            ["get", var key] => CallAndRecordAsync(client, node, $"get {key}"),
+            ["stale", var key] => CallAndRecordAsync(client, node, $"stale get {key}"),
+            ["look", var key] => CallAndRecordAsync(client, node, $"txn {LastSeenValueCondition(key)} ? get {key} : get pair/{key} ; get {key}"),
+            ["audit"] => CallAndRecordAsync(client, node, $"{(random.Chance(0.3) ? "stale " : "")}range {AccountPrefix} {AccountRangeEnd}"),
+            ["past", var revisionsBack] => CallAndRecordAsync(client, node, $"@{PastRevision(revisionsBack)} range a z"),
+            ["swap", var key, var value] => CallAndRecordAsync(client, node, $"txn {LastSeenValueCondition(key)} ? put {key} {value} : get {key}"),
+            ["both", var key, var value] => CallAndRecordAsync(
                 client, node, $"txn {LastSeenValueCondition(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
             ["transfer", var from, var to, var amount] => TransferFundsAsync(client, node, from, to, ParseLong(amount)),
             ["count", var counter] => IncrementCounterAsync(client, node, counter),
-            ["lease", var id, var millis] => new LeaseHolder(this, ParseLong(id), ParseLong(millis)).GrantAndRenewAsync(node, random),
+            ["lease", var id, var millis] => new LeaseRenewingClient(this, ParseLong(id), ParseLong(millis)).GrantAndRenewAsync(node, random),
             ["expire", var name, var millis] => new ExpiringKeyClient(this, name, ParseLong(millis)).PutAsync(node, random),
             ["mutex", var name, var id, var millis] =>
-                new LeaseLockClient(this, name, ParseLong(id), ParseLong(millis)).AcquireAndReleaseAsync(node, random),
+                new EtcdStyleLockClient(this, name, ParseLong(id), ParseLong(millis)).AcquireAndReleaseAsync(node, random),
             ["handle", var name, var millis] => LockHandleClient.ContendAsync(
                 this, name, [node, NextMember(node), NextMember(NextMember(node))], ParseLong(millis), random),
-            ["lock", var name, var token] => LockAsync(client, node, name, token, random),
+            ["lock", var name, var token] => LockWriteAndUnlockAsync(client, node, name, token, random),
             ["compact", var revisionsBack] => CompactAsync(node, PastRevision(revisionsBack)),
-            ["secret", var marker, var padding] => ErasureWorkload.WriteSecretAsync(client, node, marker, ParseLong(padding)),
+            ["secret", var marker, var padding] => ErasureWorkload.PutAndDeleteSecretAsync(client, node, marker, ParseLong(padding)),
             ["erase"] => ErasureWorkload.EraseAsync(node),
             // The condition never holds, so the log grows and the store does not.
-            ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {IncompressibleText(random, ParseLong(bytes))} :"),
+            ["bulk", var bytes] => CallAndRecordAsync(client, node, $"txn bulk=set ? put bulk {IncompressibleText(random, ParseLong(bytes))} :"),
             ["verify"] => VerifyStoreAsync(node),
             ["hold", var millis] => KeepViewOpenAsync(node, NowMicros + (1000 * ParseLong(millis))),
             _ => throw new FormatException($"'{words}' is not a valid client action."),
@@ -161,27 +161,28 @@ public sealed class KeyValueWorkload : Workload
         ArgumentNullException.ThrowIfNull(node);
         string client = FormattableString.Invariant($"p{node.Id}");
         string putCallText = FormattableString.Invariant($"put probe {client}.{NowMicros}");
-        return await CallAsync(client, node, putCallText).ConfigureAwait(false) is not null
-            && await CallAsync(client, node, "get probe").ConfigureAwait(false) is not null;
+        return await CallAndRecordAsync(client, node, putCallText).ConfigureAwait(false) is not null
+            && await CallAndRecordAsync(client, node, "get probe").ConfigureAwait(false) is not null;
     }
 
     /// <inheritdoc/>
-    public override Task WriteAsync(SimulatedNode node) => CallAsync("wake", node, FormattableString.Invariant($"put probe wake.{NowMicros}"));
+    public override Task WriteAsync(SimulatedNode node) =>
+        CallAndRecordAsync("wake", node, FormattableString.Invariant($"put probe wake.{NowMicros}"));
 
     /// <inheritdoc/>
     public override bool IsSettled()
     {
         if (_finishTask is null && Application is not null)
-            FailRunOnError(_finishTask = Application.FinishAsync());
+            FailRunOnError(_finishTask = Application.FinishAfterFaultsAsync());
         if (_finishTask is { IsCompletedSuccessfully: false })
             return false;
         long revision = Nodes.Where(node => node.IsWorking).Max(node => MachineOf(node).Store.Revision);
-        AwaitedCondition = !ErasureWorkload.IsSettled() ? "an erasure"
+        AwaitedCondition = !ErasureWorkload.IsLastErasureFinished() ? "an erasure"
             : _watchers.Find(watcher => watcher.NextRevision != revision + 1) is { } laggingWatcher
                 ? $"a watch that expects revision {laggingWatcher.NextRevision}"
             : !HaveLeasesExpired() ? "leases to expire"
             : _backupWorkload?.IsFullyBackedUp() == false ? "a backup"
-            : !TrustedMembers().All(node => StoreFeatureSetup.IsHistoryBounded(MachineOf(node).Store, StoreFeatures)) ? "a compaction"
+            : !TrustedMembers().All(node => StoreFeatureConfigurator.IsHistoryBounded(MachineOf(node).Store, StoreFeatures)) ? "a compaction"
             : null;
         return AwaitedCondition is null;
     }
@@ -201,10 +202,11 @@ public sealed class KeyValueWorkload : Workload
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             RecordEvent(CaptureState(node));
-            violations.AddRange([.. FindLeftoverKeys(node, LeaseLockClient.Prefix), .. FindLeftoverKeys(node, ExpiringKeyClient.Prefix)]);
+            violations.AddRange(
+                [.. FindLeftoverLeasedKeys(node, EtcdStyleLockClient.LockKeyPrefix), .. FindLeftoverLeasedKeys(node, ExpiringKeyClient.KeyPrefix)]);
             violations.AddRange(OutcomeWorkload.FindViolations(MachineOf(node).Store));
             if (!HasEverDiverged && !HasQuota)
-                violations.AddRange(StoreFeatureSetup.CheckHistory(MachineOf(node).Store, CompactRevisionMax));
+                violations.AddRange(StoreFeatureConfigurator.FindExcessiveCompaction(MachineOf(node).Store, CompactRevisionMax));
             violations.AddRange(MachineOf(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
         const long TotalBalance = StoreActionGenerator.AccountCount * StoreActionGenerator.OpeningBalance;
@@ -214,7 +216,7 @@ public sealed class KeyValueWorkload : Workload
         IReadOnlyList<string> historyViolations = HistoryCheckers.Check(History, [.. standardCheckers, .. extraCheckers]);
         IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
         if (violations.Count + historyViolations.Count == 0)
-            _backupWorkload?.Verify();
+            _backupWorkload?.VerifyRestoreProperty();
         return [.. violations, .. historyViolations];
     }
 
@@ -231,15 +233,15 @@ public sealed class KeyValueWorkload : Workload
         ErasureWorkload.AddErasureSteps(
             ExpiringKeyClient.AddExpirySteps(WriteOutcomeStepGenerator.AddOutcomeSteps(BackupWorkload.AddBackupSteps(scenario))));
 
-    internal override void Poll(string? fault) => Application?.Poll(fault);
+    internal override void ObserveCluster(string? fault) => Application?.ObserveCluster(fault);
 
     // Disposing of the store would do the same, but would also close the state machine while the simulated member still runs.
-    internal override async Task DrainAsync(SimulatedNode node)
+    internal override async Task DrainBeforeShutdownAsync(SimulatedNode node)
     {
         KeyValueStore store = StoreOf(node);
         TimeSpan timeout = TimeSpan.FromSeconds(1);
-        await (Application?.StopAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
-        await Task.WhenAll(store.SnapshotObjectsAsync(), ((Leases.StoreLeases)store.Leases).SaveDeadlinesAsync(timeout))
+        await (Application?.StopBackgroundWorkAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
+        await Task.WhenAll(store.SnapshotObjectsAsync(), ((Leases.StoreLeaseService)store.Leases).SaveDeadlinesAsync(timeout))
             .ConfigureAwait(false);
         await (store.Backups?.SaveFinalBackupAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
     }
@@ -248,7 +250,7 @@ public sealed class KeyValueWorkload : Workload
 
     internal Task PauseAsync(long micros) => DelayAsync(micros);
 
-    internal long Now => NowMicros;
+    internal long VirtualNowMicros => NowMicros;
 
     /// <summary>The length of a second on the fastest member's clock, in real seconds.</summary>
     internal double FastestClockScale => Nodes.Min(node => node.Conditions.TickMicros) / (double)TickMicros;
@@ -294,7 +296,7 @@ public sealed class KeyValueWorkload : Workload
             return cachedStore.Store;
         KeyValueStore store = KeyValueStore.Over(
             node.Requests!, MachineOf(node), CreateStoreOptions(node, _backupWorkload?.Environment.Target.Keys.KeysForNextProcess()));
-        StoreFeatureSetup.LimitResponses(MachineOf(node), StoreFeatures);
+        StoreFeatureConfigurator.LimitResponseBytes(MachineOf(node), StoreFeatures);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
@@ -302,10 +304,10 @@ public sealed class KeyValueWorkload : Workload
     // The small watch cache holds only some of the events that a watch has missed.
     private KeyValueStoreOptions CreateStoreOptions(SimulatedNode node, (string? Current, string? Previous)? keys) => new()
     {
-        RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, SlowDiskTimeoutMicros),
-        HistoryBytesMax = HasHistoryBound ? StoreFeatureSetup.HistoryBytesMax : null,
+        RequestTimeout = StoreFeatureConfigurator.RequestTimeout(StoreFeatures, SlowDiskTimeoutMicros),
+        HistoryBytesMax = HasHistoryBound ? StoreFeatureConfigurator.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
-        StoreBytesMax = Application?.StoreBytesMax ?? 0,
+        StoreBytesMax = Application?.StoreQuotaBytes ?? 0,
         Backup = _backupWorkload?.Environment.CreateOptions(node),
         BackupEncryptionKey = keys?.Current,
         PreviousBackupEncryptionKey = keys?.Previous,
@@ -317,7 +319,7 @@ public sealed class KeyValueWorkload : Workload
     {
         if (step is ["on", var streamMode, .. var keys])
             _backupWorkload = new BackupWorkload(
-                this, canSeek: streamMode == "seeks", keys.FirstOrDefault(), StoreFeatureSetup.SessionsMax(StoreFeatures));
+                this, canSeek: streamMode == "seeks", keys.FirstOrDefault(), StoreFeatureConfigurator.SessionsMax(StoreFeatures));
         else
             _backupWorkload?.RunAction(step, node, StoreOf(node), random);
         return Task.CompletedTask;
@@ -330,7 +332,7 @@ public sealed class KeyValueWorkload : Workload
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             _ = StoreOf(node);
-            haveLeasesExpired &= !LeaseHolder.HasAnyLease(MachineOf(node).Store);
+            haveLeasesExpired &= !LeaseRenewingClient.HasAnyLease(MachineOf(node).Store);
         }
         return haveLeasesExpired;
     }
@@ -350,14 +352,14 @@ public sealed class KeyValueWorkload : Workload
         KeyValuePair<string, string>[] pairs =
         [
             .. allKeys.Items.Select(pair => KeyValuePair.Create(DecodeUtf8(pair.Key), DecodeUtf8(pair.Value))).Where(
-                pair => !LeaseLockClient.IsExcludedFromHistory(pair.Key)),
+                pair => !EtcdStyleLockClient.IsExcludedFromHistory(pair.Key)),
         ];
         long revision = snapshot.Revision;
         return at => new MemberState(at, FormattableString.Invariant($"n{node.Id}"), revision, hash, pairs);
     }
 
     // All leases have expired by now, so their keys must be gone.
-    private static string[] FindLeftoverKeys(SimulatedNode node, string prefix)
+    private static string[] FindLeftoverLeasedKeys(SimulatedNode node, string prefix)
     {
         using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
         KeyRange keys = KeyRange.Prefix(prefix);
@@ -367,9 +369,9 @@ public sealed class KeyValueWorkload : Workload
 
     private static string DecodeUtf8(ReadOnlyMemory<byte> bytes) => System.Text.Encoding.UTF8.GetString(bytes.Span);
 
-    private StoreWatcher AddWatcher(string name, string pauseMicros)
+    private SimulatedWatchClient AddWatcher(string name, string pauseMicros)
     {
-        StoreWatcher watcher = new(name, this, ParseLong(pauseMicros));
+        SimulatedWatchClient watcher = new(name, this, ParseLong(pauseMicros));
         _watchers.Add(watcher);
         return watcher;
     }
@@ -379,7 +381,7 @@ public sealed class KeyValueWorkload : Workload
     private string LastSeenValueCondition(string key) => $"{key}={_lastSeenValues.GetValueOrDefault(key) ?? "-"}";
 
     // Makes a call and records it in the history. Returns null if there was no trusted response.
-    internal async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
+    internal async Task<StoreAnswer?> CallAndRecordAsync(string client, SimulatedNode node, string text)
     {
         StoreCall call = StoreCall.Parse(text);
         if (!node.IsWorking)
@@ -393,7 +395,9 @@ public sealed class KeyValueWorkload : Workload
         {
             if (request.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
                 OnDamageFound(node);
-            bool mayHaveHappened = request.IsCompleted ? MayHaveHappened(request.Exception!.InnerException!, call, trustTracker) : !call.IsReadOnly;
+            bool mayHaveHappened = request.IsCompleted
+                ? MayHaveTakenEffect(request.Exception!.InnerException!, call, trustTracker)
+                : !call.IsReadOnly;
             RecordEvent(at => FailureEvent(at, mayHaveHappened));
             return null;
         }
@@ -423,14 +427,14 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // Whether a failed call may have taken effect. An exception that the store must never throw fails the run.
-    private bool MayHaveHappened(Exception error, StoreCall call, ResponseTrustTracker trustTracker)
+    private bool MayHaveTakenEffect(Exception error, StoreCall call, ResponseTrustTracker trustTracker)
     {
         bool? mayHaveHappened = error switch
         {
             SimulationException => null,
             _ when !trustTracker.IsTrusted => !call.IsReadOnly,
             RaftKvException storeError => storeError.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
-            CompactedException { DroppedKey: { } key } droppedKeyError when droppedKeyError.RequestedRevision == call.AtRevision
+            CompactedException { KeyOfDroppedValue: { } key } droppedKeyError when droppedKeyError.RequestedRevision == call.AtRevision
                 && (key.StartsWith(Backups.BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeyLayout.RootPrefix, StringComparison.Ordinal)) => false,
             CompactedException compactedError when compactedError.RequestedRevision == call.AtRevision
@@ -458,16 +462,16 @@ public sealed class KeyValueWorkload : Workload
     {
         string puts = string.Join(" ; ", Enumerable.Range(0, StoreActionGenerator.AccountCount)
             .Select(i => FormattableString.Invariant($"put {AccountPrefix}{i} {StoreActionGenerator.OpeningBalance}")));
-        while (await CallAsync(client, node, $"txn {AccountPrefix}0=- ? {puts} :").ConfigureAwait(false) is null)
+        while (await CallAndRecordAsync(client, node, $"txn {AccountPrefix}0=- ? {puts} :").ConfigureAwait(false) is null)
         {
-            await DelayAsync(RetryMicros).ConfigureAwait(false);
+            await DelayAsync(RetryDelayMicros).ConfigureAwait(false);
             node = NextMember(node);
         }
     }
 
     private async Task TransferFundsAsync(string client, SimulatedNode node, string from, string to, long amount)
     {
-        StoreAnswer? readResponse = await CallAsync(client, node, $"range {AccountPrefix} {AccountRangeEnd}").ConfigureAwait(false);
+        StoreAnswer? readResponse = await CallAndRecordAsync(client, node, $"range {AccountPrefix} {AccountRangeEnd}").ConfigureAwait(false);
         if (readResponse is null || from == to)
             return;
         Dictionary<string, string> balances = new(StoreAnswer.Pairs(readResponse.Results[0]));
@@ -475,43 +479,43 @@ public sealed class KeyValueWorkload : Workload
             return;
         string change = FormattableString.Invariant(
             $"put {from} {ParseLong(balances[from]) - amount} ; put {to} {ParseLong(balances[to]) + amount}");
-        await CallAsync(client, node, $"txn {from}={balances[from]} {to}={balances[to]} ? {change} :").ConfigureAwait(false);
+        await CallAndRecordAsync(client, node, $"txn {from}={balances[from]} {to}={balances[to]} ? {change} :").ConfigureAwait(false);
     }
 
     private async Task IncrementCounterAsync(string client, SimulatedNode node, string counter)
     {
-        StoreAnswer? readResponse = await CallAsync(client, node, $"get {counter}").ConfigureAwait(false);
+        StoreAnswer? readResponse = await CallAndRecordAsync(client, node, $"get {counter}").ConfigureAwait(false);
         if (readResponse is null)
             return;
         string oldValue = readResponse.Results[0];
         long newValue = 1 + (oldValue == StoreAnswer.Value(null) ? 0 : ParseLong(oldValue));
         string incrementCallText = FormattableString.Invariant($"txn {counter}={oldValue} ? put {counter} {newValue} :");
-        await CallAsync(client, node, incrementCallText).ConfigureAwait(false);
+        await CallAndRecordAsync(client, node, incrementCallText).ConfigureAwait(false);
     }
 
     // Acquires a lock, makes a few fenced writes, and releases it. If another client holds the lock, this breaks that hold instead. It also releases
     // after an unknown outcome, and sometimes abandons the lock.
-    private async Task LockAsync(string client, SimulatedNode node, string name, string token, SplittableRandom random)
+    private async Task LockWriteAndUnlockAsync(string client, SimulatedNode node, string name, string token, SplittableRandom random)
     {
         string key = LockPrefix + name;
-        StoreAnswer? response = await CallAsync(client, node, $"txn {key}=- ? put {key} {token} : get {key}").ConfigureAwait(false);
+        StoreAnswer? response = await CallAndRecordAsync(client, node, $"txn {key}=- ? put {key} {token} : get {key}").ConfigureAwait(false);
         if (response is { Succeeded: false })
         {
-            await DelayAsync(random.Next(LockStepDelayMicrosMax)).ConfigureAwait(false);
+            await DelayAsync(random.Next(LockHolderPauseMicrosMax)).ConfigureAwait(false);
             token = response.Results[0];
         }
         else
         {
             for (int writeNumber = 1; response is { Succeeded: true } && writeNumber <= FencedWritesPerLock; writeNumber++)
             {
-                await DelayAsync(random.Next(LockStepDelayMicrosMax)).ConfigureAwait(false);
+                await DelayAsync(random.Next(LockHolderPauseMicrosMax)).ConfigureAwait(false);
                 string putCallText = FormattableString.Invariant($"put {FencedKeyPrefix}{name} {token}.{writeNumber}");
-                response = await CallAsync(client, node, $"txn {key}={token} ? {putCallText} : get {key}").ConfigureAwait(false);
+                response = await CallAndRecordAsync(client, node, $"txn {key}={token} ? {putCallText} : get {key}").ConfigureAwait(false);
             }
             if (random.Chance(0.2))
                 return;
         }
-        await CallAsync(client, node, $"txn {key}={token} ? del {key} :").ConfigureAwait(false);
+        await CallAndRecordAsync(client, node, $"txn {key}={token} ? del {key} :").ConfigureAwait(false);
     }
 
     // Verifies the store as a full backup does.
@@ -539,7 +543,7 @@ public sealed class KeyValueWorkload : Workload
     // A reader's view must stay the same across writes, compactions and checkpoints.
     private async Task KeepViewOpenAsync(SimulatedNode node, long endMicros)
     {
-        LongLivedRead longLivedRead = new(node, MachineOf(node).Store);
+        LongLivedReadChecker longLivedRead = new(node, MachineOf(node).Store);
         _longLivedReads.Add(longLivedRead);
         try
         {

@@ -10,7 +10,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// A client that takes a lock through <see cref="Locks"/>, competing with the <see cref="LeaseLockClient"/> clients. While its handle reports the
+/// A client that takes a lock through <see cref="Locks"/>, competing with the <see cref="EtcdStyleLockClient"/> clients. While its handle reports the
 /// lock as held, it writes its fencing token to a protected key. A former holder's write must never follow a later holder's.
 /// </summary>
 /// <param name="workload">The workload that runs the client.</param>
@@ -19,7 +19,7 @@ namespace RaftKv.Testing.Stores;
 /// <param name="timeToLive">The time to live of the lock's lease.</param>
 internal sealed class LockHandleClient(KeyValueWorkload workload, string name, SimulatedNode node, TimeSpan timeToLive) : ILockHolder
 {
-    private const string FencePrefix = "~fence/";
+    private const string FencedKeyPrefix = "~fence/";
     private const long PollMicros = 20_000;
     private const int ContenderCount = 6;
     private const int RoundCount = 3;
@@ -27,20 +27,20 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private const long CancelAfterMicrosMax = 4_000_000;
 
     // A handle gives up its lock 10% early, so the guarantee holds only if its clock is at most 10% slower than any other.
-    private const double ClockRateMin = 0.9;
+    private const double RelativeClockRateMin = 0.9;
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(10);
 
     private readonly IRaftNode? _initialRaftNode = node.Requests;
     private readonly ResponseTrustTracker _trustTracker = workload.CreateTrustTracker(node);
     private LockHandle? _handle;
-    private bool _isCheckSuspended;
+    private bool _isExclusionCheckSuspended;
 
     /// <inheritdoc/>
     public long FencingToken => _handle?.FencingToken ?? 0;
 
     /// <inheritdoc/>
-    public bool HoldsLock => _handle is { IsHeld: true } && IsProcessAlive && !_isCheckSuspended;
+    public bool HoldsLock => _handle is { IsHeld: true } && IsProcessAlive && !_isExclusionCheckSuspended;
 
     private bool IsProcessAlive => node.IsWorking && node.Requests == _initialRaftNode;
 
@@ -63,11 +63,11 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private async Task AcquireAndWriteAsync(SplittableRandom random)
     {
         using CancellationTokenSource cancellation = new();
-        long cancelAt = random.Chance(0.3) ? workload.Now + random.Next(CancelAfterMicrosMax) : long.MaxValue;
+        long cancelAt = random.Chance(0.3) ? workload.VirtualNowMicros + random.Next(CancelAfterMicrosMax) : long.MaxValue;
         LockOptions options = new() { TimeToLive = timeToLive, WaitTimeout = WaitTimeout };
-        _handle = await TryCallAsync(locks => locks.AcquireAsync(LeaseLockClient.Prefix + name, options, cancellation.Token), () =>
+        _handle = await TryCallAsync(locks => locks.AcquireAsync(EtcdStyleLockClient.LockKeyPrefix + name, options, cancellation.Token), () =>
         {
-            if (workload.Now >= cancelAt)
+            if (workload.VirtualNowMicros >= cancelAt)
                 cancellation.Cancel();
         }).ConfigureAwait(false);
         if (_handle is null)
@@ -77,20 +77,21 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         for (int writesLeft = 1 + random.Next(4); writesLeft > 0 && HoldsLock; writesLeft--)
         {
             await WriteAsync().ConfigureAwait(false);
-            for (long untilMicros = workload.Now + random.Next((long)timeToLive.TotalMicroseconds); workload.Now < untilMicros
+            for (long untilMicros = workload.VirtualNowMicros
+                + random.Next((long)timeToLive.TotalMicroseconds); workload.VirtualNowMicros < untilMicros
                 && IsProcessAlive; SuspendCheckIfAssumptionsFail())
-                await workload.PauseAsync(Math.Min(PollMicros, untilMicros - workload.Now)).ConfigureAwait(false);
+                await workload.PauseAsync(Math.Min(PollMicros, untilMicros - workload.VirtualNowMicros)).ConfigureAwait(false);
         }
         await TryCallAsync(async _ => (object)await _handle.ReleaseAsync().ConfigureAwait(false)).ConfigureAwait(false);
     }
 
     private async Task WriteAsync()
     {
-        string key = FencePrefix + name;
+        string key = FencedKeyPrefix + name;
         string token = FencingToken.ToString(CultureInfo.InvariantCulture);
         TransactionResult? writeResult = await TryCallAsync(
             _ => _handle!.TransactAsync(Transaction.Always(Operation.Get(key), Operation.Put(key, token)))).ConfigureAwait(false);
-        if (writeResult?.Results[0] is RangeResult { Items: [var previousEntry] } && !_isCheckSuspended)
+        if (writeResult?.Results[0] is RangeResult { Items: [var previousEntry] } && !_isExclusionCheckSuspended)
         {
             long previousToken = long.Parse(Encoding.UTF8.GetString(previousEntry.Value.Span), CultureInfo.InvariantCulture);
             if (previousToken > FencingToken)
@@ -127,6 +128,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private void SuspendCheckIfAssumptionsFail()
     {
         double clockScale = node.Conditions.TickMicros / (double)workload.TickMicros;
-        _isCheckSuspended |= !_trustTracker.IsTrusted || !workload.AreAllMembersTrusted || clockScale * ClockRateMin > workload.FastestClockScale;
+        _isExclusionCheckSuspended |= !_trustTracker.IsTrusted || !workload.AreAllMembersTrusted
+            || clockScale * RelativeClockRateMin > workload.FastestClockScale;
     }
 }

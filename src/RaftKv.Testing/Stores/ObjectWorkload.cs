@@ -27,7 +27,7 @@ public abstract class ObjectWorkload<TState> : Workload
     private readonly SortedDictionary<NodeId, Replica> _replicas = [];
 
     /// <inheritdoc/>
-    protected sealed override int FormatMax => SimulatedBuilds.KeyValueFormatMax;
+    protected sealed override int FormatMax => SimulatedBuildCatalog.KeyValueFormatMax;
 
     /// <summary>Opens the object on a member's store, at each of its starts.</summary>
     protected abstract ReplicatedObject<TState> Open(KeyValueStore store);
@@ -93,7 +93,7 @@ public abstract class ObjectWorkload<TState> : Workload
         // Take a snapshot only to expose errors. Ignore the result, because it may fail while the cluster stays on an old format.
         await TryRunOnReplicaAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
         return await TryRunOnReplicaAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
-            && await TryRunOnReplicaAsync(node, replica => replica.Object.QueryAsync(CheckAsQuery).AsTask()).ConfigureAwait(false);
+            && await TryRunOnReplicaAsync(node, replica => replica.Object.QueryAsync(CheckInvariantsAsQuery).AsTask()).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -102,7 +102,7 @@ public abstract class ObjectWorkload<TState> : Workload
         ReplicatedObject<TState> replica = ReplicaOf(node).Object;
         if (!IsDamaged(node) && (replica.Fault?.Message ?? replica.Warning) is { } problem)
             throw new SimulationException($"Member {node.Id}: {problem}");
-        TryQuery(replica, CheckAsQuery);
+        TryQuery(replica, CheckInvariantsAsQuery);
     }
 
     /// <inheritdoc/>
@@ -110,7 +110,7 @@ public abstract class ObjectWorkload<TState> : Workload
     {
         Replica replica = ReplicaOf(node);
         // The simulator replaces the disk of a damaged member when this throws.
-        return replica.Damage is { } damage
+        return replica.DetectedStoreDamage is { } damage
             ? throw damage
             : TryQuery(replica.Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {replica.Object.Fault?.Message}");
     }
@@ -122,7 +122,7 @@ public abstract class ObjectWorkload<TState> : Workload
         return !request.IsCompleted || request.Exception?.InnerException is RaftKvException ? null : request.GetAwaiter().GetResult();
     }
 
-    private string CheckAsQuery(TState state)
+    private string CheckInvariantsAsQuery(TState state)
     {
         Check(state);
         return "";
@@ -168,7 +168,7 @@ public abstract class ObjectWorkload<TState> : Workload
             _ => SignalCompletion(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await completion.Task.ConfigureAwait(false);
         node.ProcessExited -= SignalCompletion;
-        replica.Damage ??= request.Exception?.InnerException?.InnerException as StorageException;
+        replica.DetectedStoreDamage ??= request.Exception?.InnerException?.InnerException as StorageException;
         if (request.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trustTracker.IsTrusted)
             await request.ConfigureAwait(false);
         return request.IsCompletedSuccessfully;
@@ -177,6 +177,6 @@ public abstract class ObjectWorkload<TState> : Workload
     private sealed record Replica(IRaftNode RaftNode, KeyValueStore Store, ReplicatedObject<TState> Object)
     {
         /// <summary>The damage that a call has found in the member's store.</summary>
-        public StorageException? Damage { get; set; }
+        public StorageException? DetectedStoreDamage { get; set; }
     }
 }

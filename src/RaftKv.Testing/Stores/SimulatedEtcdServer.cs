@@ -47,12 +47,12 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
             case RangeRequest range:
                 RangeResult rangeResult =
                     await store.RangeAsync(
-                        WireConverter.Range(range.Key, range.RangeEnd), TxnRequestConverter.ToOptions(range)).ConfigureAwait(false);
-                return WireConverter.Range(rangeResult, CreateHeader(rangeResult));
+                        EtcdMessageConverter.Range(range.Key, range.RangeEnd), TxnRequestConverter.ToOptions(range)).ConfigureAwait(false);
+                return EtcdMessageConverter.Range(rangeResult, CreateHeader(rangeResult));
             case PutRequest put:
                 PutResult putResult = await store.PutAsync(
                     put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put)).ConfigureAwait(false);
-                return WireConverter.ToPutResponse(putResult, CreateHeader(putResult));
+                return EtcdMessageConverter.ToPutResponse(putResult, CreateHeader(putResult));
             case TxnRequest transaction:
                 TransactionResult txnResult = await store.TransactAsync(TxnRequestConverter.Read(transaction)).ConfigureAwait(false);
                 return TxnResponseConverter.ToResponse(transaction, txnResult, CreateHeader(txnResult));
@@ -68,7 +68,7 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
         {
             Operation operation = Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put));
             PutResult putResult = await SessionWriteExecutor.WriteAsync<PutResult>(store, operation, id, default).ConfigureAwait(false);
-            return new SessionResult { Id = write.Id, Put = WireConverter.ToPutResponse(putResult, CreateHeader(putResult)) };
+            return new SessionResult { Id = write.Id, Put = EtcdMessageConverter.ToPutResponse(putResult, CreateHeader(putResult)) };
         }
         TxnRequest transaction = write.Txn ?? throw new SimulationException($"{write.RequestCase} is not simulated.");
         Operation transactionOperation = Operation.Nested(TxnRequestConverter.Read(transaction));

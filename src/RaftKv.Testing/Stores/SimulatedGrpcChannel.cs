@@ -74,7 +74,7 @@ internal sealed class SimulatedGrpcChannel(
             Send([request], options.Headers, (_, response) => responseSource.TrySetResult(response), (_, error) =>
                 Fail(new RpcException(error)), Fail);
         else
-            ScheduleWithin(LatencyMicrosMax, () => Fail(UnavailableError(ConnectionRefusedError())));
+            ScheduleAfterRandomDelay(LatencyMicrosMax, () => Fail(UnavailableError(ConnectionRefusedError())));
         return (TResponse)await responseSource.Task.ConfigureAwait(false);
     }
 
@@ -90,11 +90,11 @@ internal sealed class SimulatedGrpcChannel(
             Disconnect();
         if (willDisconnect && !evictsSession && random.Chance(0.2))
             return;
-        ScheduleWithin(willDisconnect && random.Chance(0.3)
+        ScheduleAfterRandomDelay(willDisconnect && random.Chance(0.3)
             ? LateDeliveryMicrosMax
             : LatencyMicrosMax, () => Array.ForEach(requests, request => _ = ServeAsync(request)));
 
-        void Disconnect() => ScheduleWithin(LatencyMicrosMax, () =>
+        void Disconnect() => ScheduleAfterRandomDelay(LatencyMicrosMax, () =>
         {
             onClosed();
             onDisconnect(UnavailableError(new IOException("Connection reset by peer")));
@@ -106,7 +106,7 @@ internal sealed class SimulatedGrpcChannel(
             if (evictsSession)
             {
                 // Fill the session table from other clients before this client notices that its response is lost.
-                for (int openedSessionCount = 0; openedSessionCount < StoreFeatureSetup.SessionsMax(workload.StoreFeatures)
+                for (int openedSessionCount = 0; openedSessionCount < StoreFeatureConfigurator.SessionsMax(workload.StoreFeatures)
                     && node.IsWorking; openedSessionCount++)
                     await api.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
                 Disconnect();
@@ -114,15 +114,16 @@ internal sealed class SimulatedGrpcChannel(
             if (willDisconnect)
                 return;
             if (response is not null)
-                ScheduleWithin(LatencyMicrosMax, () => onResponse(request, response));
+                ScheduleAfterRandomDelay(LatencyMicrosMax, () => onResponse(request, response));
             else if (error is { } status)
-                ScheduleWithin(LatencyMicrosMax, () => onError(request, status));
+                ScheduleAfterRandomDelay(LatencyMicrosMax, () => onError(request, status));
             else
                 Disconnect();
         }
     }
 
-    private void ScheduleWithin(long microsMax, Action onArrival) => workload.Cluster.Events.ScheduleAfter(random.Next(microsMax), onArrival);
+    private void ScheduleAfterRandomDelay(long microsMax, Action onArrival) =>
+        workload.Cluster.Events.ScheduleAfter(random.Next(microsMax), onArrival);
 
     // The stream of writes. The server accepts it with an empty batch.
     private sealed class WriteBatchStream : IClientStreamWriter<WriteBatch>, IAsyncStreamReader<ResultBatch>
@@ -134,7 +135,7 @@ internal sealed class SimulatedGrpcChannel(
         public WriteBatchStream(SimulatedGrpcChannel channel, Metadata? headers)
         {
             (_channel, _headers) = (channel, headers);
-            channel.ScheduleWithin(LatencyMicrosMax, () =>
+            channel.ScheduleAfterRandomDelay(LatencyMicrosMax, () =>
             {
                 if (channel.IsListening)
                     _results.Writer.TryWrite(new ResultBatch());

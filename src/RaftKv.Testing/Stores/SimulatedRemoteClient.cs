@@ -27,7 +27,7 @@ internal sealed class SimulatedRemoteClient
         Client = new RaftKvClient(
             options,
             (address, closed) => new SimulatedGrpcChannel(workload, _server, workload.Cluster.Nodes[address.Port - 1], random, closed),
-            new ClientScheduler(workload, random),
+            new ExternalClientScheduler(workload, random),
             Metrics);
     }
 

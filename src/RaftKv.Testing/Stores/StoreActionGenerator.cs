@@ -13,9 +13,9 @@ internal static class StoreActionGenerator
     private const int KeyCount = 5;
 
     // Some gets are replaced, by action number: with a lease holder, a lock built on a lease, or a lock from the library.
-    private const int LeaseActionInterval = 2;
-    private const int MutexActionInterval = 4;
-    private const int LockHandleActionInterval = 8;
+    private const int LeaseEveryNthAction = 2;
+    private const int LeaseLockEveryNthAction = 4;
+    private const int LockHandleEveryNthAction = 8;
 
     // Some values are long, so that a watch needs several batches to catch up.
     private const double LongValueChance = 0.3;
@@ -51,12 +51,12 @@ internal static class StoreActionGenerator
             break;
         }
         int clientNumber = 1 + random.Next(ClientCount);
-        if (verb == "get" && actionNumber % LeaseActionInterval == 0)
-            verb = actionNumber % LockHandleActionInterval == 0 ? "handle" : actionNumber % MutexActionInterval == 0 ? "mutex" : "lease";
+        if (verb == "get" && actionNumber % LeaseEveryNthAction == 0)
+            verb = actionNumber % LockHandleEveryNthAction == 0 ? "handle" : actionNumber % LeaseLockEveryNthAction == 0 ? "mutex" : "lease";
         string action = verb switch
         {
             "put" or "both" when random.Chance(LongValueChance) =>
-                FormattableString.Invariant($"{verb} k{random.Next(KeyCount)} v{actionNumber}.{Padding(actionNumber)}"),
+                FormattableString.Invariant($"{verb} k{random.Next(KeyCount)} v{actionNumber}.{LongValuePadding(actionNumber)}"),
             "put" or "swap" or "both" => FormattableString.Invariant($"{verb} k{random.Next(KeyCount)} v{actionNumber}"),
             "get" or "del" or "stale" or "look" => FormattableString.Invariant($"{verb} k{random.Next(KeyCount)}"),
             "lease" => FormattableString.Invariant($"lease {actionNumber} {500 + random.Next(4000)}"),
@@ -73,7 +73,7 @@ internal static class StoreActionGenerator
         return FormattableString.Invariant($"c{clientNumber} {1 + random.Next(memberCount)} {action}");
     }
 
-    private static string Padding(long actionNumber)
+    private static string LongValuePadding(long actionNumber)
     {
         SplittableRandom random = new((ulong)actionNumber);
         string RandomLetters(int length) => string.Concat(Enumerable.Range(0, length).Select(_ => (char)('a' + random.Next(26))));

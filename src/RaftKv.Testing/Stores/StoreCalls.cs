@@ -61,7 +61,7 @@ public static class StoreCalls
         (StoreStepKind.Delete, DeleteResult deleteResult) => deleteResult.Deleted.ToString(CultureInfo.InvariantCulture),
         (StoreStepKind.Get, RangeResult rangeResult) => StoreAnswer.Value(rangeResult.Items.Count == 0 ? null : rangeResult.Items[0].ValueText),
         (StoreStepKind.Range, RangeResult rangeResult) =>
-            StoreAnswer.Pairs(rangeResult.Items.Where(pair => !LeaseLockClient.IsExcludedFromHistory(pair.KeyText))
+            StoreAnswer.Pairs(rangeResult.Items.Where(pair => !EtcdStyleLockClient.IsExcludedFromHistory(pair.KeyText))
                 .Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
         _ => throw new InvalidOperationException($"The step '{step}' returned an unexpected result of type {result.GetType().Name}."),
     };

@@ -12,15 +12,15 @@ namespace RaftKv.Testing.Stores;
 internal sealed class WriteOutcomeChecker
 {
     /// <summary>The prefix of the keys whose writes are checked here instead of in the history.</summary>
-    public const string Prefix = "~outcome/";
+    public const string TrackedKeyPrefix = "~outcome/";
 
     private readonly List<TrackedWrite> _writes = [];
 
-    public static bool IsTrackedKey(string key) => key.StartsWith(Prefix, StringComparison.Ordinal);
+    public static bool IsTrackedKey(string key) => key.StartsWith(TrackedKeyPrefix, StringComparison.Ordinal);
 
     /// <summary>Replaces a change to one of these keys with a no-op, so that the history still has every revision.</summary>
-    public static HistoryChange MaskTrackedChange(HistoryChange change) =>
-        IsTrackedKey(change.Key) ? new HistoryChange(change.Revision, Prefix, null) : change;
+    public static HistoryChange ReplaceTrackedChangeWithNoOp(HistoryChange change) =>
+        IsTrackedKey(change.Key) ? new HistoryChange(change.Revision, TrackedKeyPrefix, null) : change;
 
     /// <summary>Returns the total number of puts to the keys under a prefix.</summary>
     public static long CountPuts(MvccReadTransaction view, string prefix)

@@ -17,10 +17,10 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     private const int CallerCount = 3;
 
     // Enough concurrent reads that some of them share a request.
-    private const int ReaderCount = Client.Calls.ReadBatcher.InFlightRequestsMax + 2;
+    private const int ConcurrentReadCount = Client.Calls.ReadBatcher.InFlightRequestsMax + 2;
     private const int OverloadMicrosMax = 2_500_000;
-    private const string SharedKey = WriteOutcomeChecker.Prefix + "shared";
-    private const string TotalKey = WriteOutcomeChecker.Prefix + "tally";
+    private const string SharedKey = WriteOutcomeChecker.TrackedKeyPrefix + "shared";
+    private const string TotalKey = WriteOutcomeChecker.TrackedKeyPrefix + "tally";
 
     // A response with a value of this size is too large for a session to keep.
     private const int LargeValueBytes = 1100;
@@ -32,27 +32,28 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     // These clients live for the whole run, so that their sessions become old enough to be evicted.
     private readonly SimulatedRemoteClient?[] _clients = new SimulatedRemoteClient?[CallerCount];
 
-    public Task ActAsync(string client, SimulatedNode node, string kind, long number, SplittableRandom random)
+    public Task RunClientActionAsync(string client, SimulatedNode node, string kind, long number, SplittableRandom random)
     {
         if (kind == "overload")
         {
-            node.OverloadedUntilMicros = workload.Now + random.Next(OverloadMicrosMax);
+            node.OverloadedUntilMicros = workload.VirtualNowMicros + random.Next(OverloadMicrosMax);
             if (!workload.StoreFeatures.HasFlag(StoreFeatures.TightMemoryBudget))
                 return Task.CompletedTask;
             // Only the short timeout can expire during the overload. Overload the next member too, because remote clients retry there.
             (workload.NextMember(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");
         }
         if (kind == "compact")
-            return CompactNewestAsync(client, node, number);
+            return WriteThenCompactAsync(client, node, number);
         return Task.WhenAll(Enumerable.Range(0, kind is "take" or "guarded" ? 1 : CallerCount).Select(callerIndex => CallAsync(
-            node, kind, FormattableString.Invariant($"{WriteOutcomeChecker.Prefix}{kind}/{number}/"), callerIndex, random.Fork($"{callerIndex}"))));
+            node, kind, FormattableString.Invariant($"{WriteOutcomeChecker.TrackedKeyPrefix}{kind}/{number}/"), callerIndex,
+            random.Fork($"{callerIndex}"))));
     }
 
     public List<string> FindViolations(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
         List<string> violations = [.. _checker.FindViolations(view)];
-        long updateCount = WriteOutcomeChecker.CountPuts(view, WriteOutcomeChecker.Prefix + "update/");
+        long updateCount = WriteOutcomeChecker.CountPuts(view, WriteOutcomeChecker.TrackedKeyPrefix + "update/");
         if (!workload.HasEverDiverged && WriteOutcomeChecker.ReadNumber(view, TotalKey) is var total && total != updateCount)
         {
             violations.Add(
@@ -143,7 +144,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     }
 
     // A linearizable read must see an acknowledged write, at any member and after any number of retries.
-    private async Task ReadBackAsync(SimulatedRemoteClient remoteClient, string markerKey)
+    private async Task VerifyWriteIsVisibleAsync(SimulatedRemoteClient remoteClient, string markerKey)
     {
         try
         {
@@ -157,10 +158,10 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     }
 
     // Writes and then compacts at once, so that a lagging member applies both in one batch, before any watch has seen the writes.
-    private async Task CompactNewestAsync(string client, SimulatedNode node, long number)
+    private async Task WriteThenCompactAsync(string client, SimulatedNode node, long number)
     {
         for (int putNumber = 0; putNumber < 2; putNumber++)
-            await workload.CallAsync(client, node, FormattableString.Invariant($"put burst {number}.{putNumber}")).ConfigureAwait(false);
+            await workload.CallAndRecordAsync(client, node, FormattableString.Invariant($"put burst {number}.{putNumber}")).ConfigureAwait(false);
         if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
             await workload.CompactAsync(node, workload.StoreOf(node).Status.Revision).ConfigureAwait(false);
     }
@@ -201,6 +202,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
         if (client is not null && trackedWrite.Outcome == WriteOutcome.Applied)
             workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Client);
         if (client is not null && isTrusted && trackedWrite.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
-            await Task.WhenAll(Enumerable.Range(0, ReaderCount).Select(_ => ReadBackAsync(client, markerKey))).ConfigureAwait(false);
+            await Task.WhenAll(
+                Enumerable.Range(0, ConcurrentReadCount).Select(_ => VerifyWriteIsVisibleAsync(client, markerKey))).ConfigureAwait(false);
     }
 }

@@ -8,7 +8,7 @@ using RaftKv.Storage;
 namespace RaftKv.Testing.World;
 
 /// <summary>Passes a driver's events on to the runtime, adds them to the trace, and checks them.</summary>
-internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNode node, SimulationNodeProbe probe, INodeObserver inner)
+internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNode node, SimulationNodeTestHooks probe, INodeObserver inner)
     : INodeObserver
 {
     public void Happened(RaftEvent happening)
@@ -143,7 +143,7 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
     // The runtime stops a member on any exception. Unless the disk or the state machine threw it, it is a bug.
     private void CheckStopReason(RaftKvException reason)
     {
-        if (reason is { Error: RaftKvError.Faulted, InnerException: { } cause and not StorageException } && cause != node.MachineFailure)
+        if (reason is { Error: RaftKvError.Faulted, InnerException: { } cause and not StorageException } && cause != node.LastApplyException)
             throw new SimulationException($"Member {node.Id} faulted: {cause.Message}", cause);
         cluster.OnFaulted?.Invoke(node, reason);
     }

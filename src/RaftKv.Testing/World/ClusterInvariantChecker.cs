@@ -13,8 +13,8 @@ internal sealed class ClusterInvariantChecker
     // Indexed by log index. The payload is null if the entry is not a command, or was not applied yet.
     private readonly List<(Term Term, byte[]? Payload)> _appliedCommands = [];
     private readonly List<(Term Term, LogIndex Commit)> _lastTermAndCommit = [];
-    private readonly SingleClusterChecker _singleClusterChecker = new();
-    private readonly Dictionary<(GroupId Group, long Disk, long Count), uint> _hashes = [];
+    private readonly DoubleBootstrapChecker _doubleBootstrapChecker = new();
+    private readonly Dictionary<(GroupId Group, long Disk, long Count), uint> _extraGroupStateHashes = [];
 
     public DisruptiveElectionChecker ElectionChecker { get; } = new();
 
@@ -22,13 +22,13 @@ internal sealed class ClusterInvariantChecker
     public IReadOnlyList<byte[]> CommandPayloads => [.. _appliedCommands.Select(command => command.Payload).OfType<byte[]>()];
 
     /// <summary>How many commands were applied anywhere so far.</summary>
-    public long CommandCount { get; private set; }
+    public long AppliedCommandCount { get; private set; }
 
     /// <summary>Receives each command when it is first applied by any member, and so in log order.</summary>
     public Action<Command>? OnCommitted { get; set; }
 
     /// <summary>State Machine Safety: no two members apply different commands at one index.</summary>
-    public void CheckApplied(NodeId member, in Command command)
+    public void CheckStateMachineSafety(NodeId member, in Command command)
     {
         int index = (int)command.Position.Index.Value;
         if (index >= _appliedCommands.Count)
@@ -37,7 +37,7 @@ internal sealed class ClusterInvariantChecker
         if (recordedCommand.Payload is null)
         {
             _appliedCommands[index] = (command.Position.Term, command.Payload.ToArray());
-            CommandCount++;
+            AppliedCommandCount++;
             OnCommitted?.Invoke(new Command(command.Position, _appliedCommands[index].Payload, command.Format));
             return;
         }
@@ -48,19 +48,21 @@ internal sealed class ClusterInvariantChecker
         }
     }
 
-    /// <summary>State Machine Safety for an <see cref="ExtraRaftGroup"/>: whether the same number of commands has always given this hash.</summary>
+    /// <summary>
+    /// State Machine Safety for an <see cref="ExtraRaftGroupWorkload"/>: whether the same number of commands has always given this hash.
+    /// </summary>
     public bool MatchesRecordedHash(GroupId group, long incarnation, long count, uint hash) =>
-        _hashes.TryAdd((group, incarnation, count), hash) || _hashes[(group, incarnation, count)] == hash;
+        _extraGroupStateHashes.TryAdd((group, incarnation, count), hash) || _extraGroupStateHashes[(group, incarnation, count)] == hash;
 
     /// <summary>The newest log format that any member has seen.</summary>
-    public LogFormat NewestFormat { get; private set; } = LogFormat.First;
+    public LogFormat NewestSeenFormat { get; private set; } = LogFormat.First;
 
     /// <summary>Checks that a member supports the log format of the configuration that it runs under.</summary>
     public void CheckFormatSupported(SimulatedNode node, Configuration configuration)
     {
-        if (configuration.Format.IsAtLeast(NewestFormat))
-            NewestFormat = configuration.Format;
-        if (!configuration.Voters.IsEmpty && node.ProcessFormats is var supportedFormats && !supportedFormats.Covers(configuration.Format))
+        if (configuration.Format.IsAtLeast(NewestSeenFormat))
+            NewestSeenFormat = configuration.Format;
+        if (!configuration.Voters.IsEmpty && node.ProcessSupportedFormats is var supportedFormats && !supportedFormats.Covers(configuration.Format))
         {
             throw new SimulationException(
                 $"Member {node.Id} supports only log format {supportedFormats}, but keeps running while format {configuration.Format} is active.");
@@ -74,9 +76,9 @@ internal sealed class ClusterInvariantChecker
             if (node.Core is not { } core)
                 continue;
             if (core.Role == Role.Leader)
-                CheckLeader(node.Id, core.Term);
-            CheckMonotonic(node, core);
-            _singleClusterChecker.Check(node.Id, core);
+                CheckOneLeaderPerTerm(node.Id, core.Term);
+            CheckTermAndCommitMonotonic(node, core);
+            _doubleBootstrapChecker.Check(node.Id, core);
         }
     }
 
@@ -89,14 +91,14 @@ internal sealed class ClusterInvariantChecker
     }
 
     /// <summary>Records that a member's disk is gone. If it was the last one, a new cluster may reuse the terms.</summary>
-    public void OnWiped(NodeId member)
+    public void OnDiskWiped(NodeId member)
     {
-        if (_singleClusterChecker.OnWiped(member))
+        if (_doubleBootstrapChecker.OnDiskWiped(member))
             _leaderByTerm.Clear();
     }
 
     // Election Safety: at most one leader is elected in a term.
-    private void CheckLeader(NodeId member, Term term)
+    private void CheckOneLeaderPerTerm(NodeId member, Term term)
     {
         if (_leaderByTerm.TryAdd(term.Value, member))
             return;
@@ -104,7 +106,7 @@ internal sealed class ClusterInvariantChecker
             throw new SimulationException($"Members {_leaderByTerm[term.Value]} and {member} both lead in term {term}.");
     }
 
-    private void CheckMonotonic(SimulatedNode node, RaftCore core)
+    private void CheckTermAndCommitMonotonic(SimulatedNode node, RaftCore core)
     {
         int nodeIndex = (int)node.Id.Value - 1;
         while (nodeIndex >= _lastTermAndCommit.Count)

@@ -14,25 +14,25 @@ internal sealed class DisruptiveElectionChecker
 {
     private static readonly int ElectionTicks = new RaftOptions { Self = default }.ElectionTicks;
 
-    private readonly Dictionary<NodeId, LeaderContact> _contacts = [];
+    private readonly Dictionary<NodeId, LastHeartbeatState> _lastHeartbeatByMember = [];
     private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term)> _grantablePreVotes = [];
 
     /// <summary>Called before a member handles an input.</summary>
     public void OnInput(NodeId member, RaftCore core, NodeInput input)
     {
-        LeaderContact? contact = _contacts.GetValueOrDefault(member);
+        LastHeartbeatState? contact = _lastHeartbeatByMember.GetValueOrDefault(member);
         switch (input)
         {
             case TickInput when contact is not null:
                 contact.TicksSinceHeartbeat++;
                 break;
             case PeerGoneInput peerGone when peerGone.Peer == contact?.Heartbeat.From:
-                _contacts.Remove(member);
+                _lastHeartbeatByMember.Remove(member);
                 break;
             case MessagesInput { Messages: [Heartbeat { Round: > 0 } heartbeat] } when heartbeat.Term >= core.Term:
-                _contacts[member] = new LeaderContact(heartbeat);
+                _lastHeartbeatByMember[member] = new LastHeartbeatState(heartbeat);
                 break;
-            case MessagesInput { Messages: [PreVoteRequest request] } when !IsInContact(core, contact):
+            case MessagesInput { Messages: [PreVoteRequest request] } when !IsInContactWithLeader(core, contact):
                 _grantablePreVotes.Add((member, request.From, request.Term));
                 break;
             default:
@@ -45,11 +45,11 @@ internal sealed class DisruptiveElectionChecker
     /// </summary>
     public void OnSend(Message message)
     {
-        if (message is HeartbeatResponse response && _contacts.GetValueOrDefault(response.From) is { } contact)
+        if (message is HeartbeatResponse response && _lastHeartbeatByMember.GetValueOrDefault(response.From) is { } contact)
             contact.IsAcknowledged |= (response.Term, response.Round) == (contact.Heartbeat.Term, contact.Heartbeat.Round);
     }
 
-    public void OnCrashed(NodeId member) => _contacts.Remove(member);
+    public void OnCrashed(NodeId member) => _lastHeartbeatByMember.Remove(member);
 
     /// <summary>A member has won its pre-vote and raised its term.</summary>
     public void CheckCampaign(NodeId candidate, RaftCore core, Term term)
@@ -62,11 +62,11 @@ internal sealed class DisruptiveElectionChecker
             2 * voters.Count(voter => voter == candidate || _grantablePreVotes.Contains((voter, candidate, term))) > voters.Length;
     }
 
-    private static bool IsInContact(RaftCore core, LeaderContact? contact) =>
+    private static bool IsInContactWithLeader(RaftCore core, LastHeartbeatState? contact) =>
         core.Role == Role.Leader
             || (contact is { IsAcknowledged: true } && contact.TicksSinceHeartbeat < ElectionTicks && contact.Heartbeat.Term == core.Term);
 
-    private sealed class LeaderContact(Heartbeat heartbeat)
+    private sealed class LastHeartbeatState(Heartbeat heartbeat)
     {
         public Heartbeat Heartbeat => heartbeat;
 

@@ -23,7 +23,7 @@ internal static class DurableBeforeSendChecker
         HardState storedHardState = state?.HardState ?? default;
         bool isDurable = storedHardState.Term > message.Term || (storedHardState.Term == message.Term && message switch
         {
-            AppendResponse response => response.Match.Value <= Math.Max(log.LastIndex(group), state!.BasePosition.Index.Value),
+            AppendResponse response => response.Match.Value <= Math.Max(log.LastIndex(group), state!.LogBasePosition.Index.Value),
             _ => storedHardState.VotedFor == message.To,
         });
         if (!isDurable)

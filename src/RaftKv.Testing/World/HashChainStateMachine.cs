@@ -7,30 +7,30 @@ namespace RaftKv.Testing.World;
 internal sealed class HashChainStateMachine(Action<long, uint> onState) : InMemoryStateMachine
 {
     // Makes a checkpoint span several sectors, and several pieces of a transfer.
-    private const int PaddingBytes = 5000;
+    private const int CheckpointPaddingBytes = 5000;
 
     private uint _hash;
 
-    public long Count { get; private set; }
+    public long AppliedCommandCount { get; private set; }
 
     protected override ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> command)
     {
-        onState(++Count, _hash = Crc32C.Compute(_hash, command));
+        onState(++AppliedCommandCount, _hash = Crc32C.Compute(_hash, command));
         return default;
     }
 
     protected override void Save(Stream destination)
     {
         using BinaryWriter writer = new(destination);
-        writer.Write(Count);
-        writer.Write(new byte[PaddingBytes]);
+        writer.Write(AppliedCommandCount);
+        writer.Write(new byte[CheckpointPaddingBytes]);
         writer.Write(_hash);
     }
 
     protected override void Load(Stream source)
     {
         using BinaryReader reader = new(source);
-        (Count, _, _hash) = (reader.ReadInt64(), reader.ReadBytes(PaddingBytes), reader.ReadUInt32());
-        onState(Count, _hash);
+        (AppliedCommandCount, _, _hash) = (reader.ReadInt64(), reader.ReadBytes(CheckpointPaddingBytes), reader.ReadUInt32());
+        onState(AppliedCommandCount, _hash);
     }
 }

@@ -25,7 +25,7 @@ public sealed class NodeConditions
     public bool DiskHangs { get; set; }
 
     /// <summary>How far the wall clock is ahead of the simulation's time, in microseconds. It keeps running while the member is down.</summary>
-    internal long WallClockErrorMicros { get; set; }
+    internal long WallClockAheadMicros { get; set; }
 
     /// <summary>The extra time that every flush of the log takes, in microseconds.</summary>
     internal long FlushDelayMicros { get; set; }

@@ -12,14 +12,14 @@ internal sealed class ReadyDurabilityChecker(NodeId member)
 {
     private readonly Queue<(long Number, HardState? HardState, LogPosition? Last)> _pendingPersists = new();
 
-    public void Add(Ready ready)
+    public void TrackReady(Ready ready)
     {
         if (ready.Persist is { } persist)
             _pendingPersists.Enqueue((ready.Number, persist.HardState, persist.Entries.IsEmpty ? null : persist.Entries.Span[^1].Position));
     }
 
     /// <exception cref="SimulationException">The log does not end as the Readys up to the number have left it.</exception>
-    public void Verify(long readyNumber, WriteAheadLog log)
+    public void VerifyPersistedUpTo(long readyNumber, WriteAheadLog log)
     {
         HardState? hardState = null;
         LogPosition? lastPosition = null;

@@ -58,7 +58,7 @@ public sealed class SimulatedCluster
     public SimulatedNode? Leader => _nodes.Where(node => node.Core?.Role == Role.Leader).MaxBy(node => node.Core!.Term);
 
     /// <summary>Called after a member's machine has applied a batch.</summary>
-    internal Action<SimulatedNode>? OnApplied { get; set; }
+    internal Action<SimulatedNode>? OnBatchApplied { get; set; }
 
     /// <summary>Called when a member fails to install another member's snapshot.</summary>
     internal Action<SimulatedNode, NodeId, StorageException>? SnapshotRejected { get; set; }
@@ -79,12 +79,12 @@ public sealed class SimulatedCluster
     internal Action<SimulatedNode, RaftKvException>? OnFaulted { get; set; }
 
     /// <summary>The first violation that a check found inside the runtime. It is thrown at the end of the step.</summary>
-    internal Exception? Violation { get; set; }
+    internal Exception? FirstViolation { get; set; }
 
-    /// <summary>Whether the client of each <see cref="ExtraRaftGroup"/> makes its last write, even if the group was quiet.</summary>
-    internal bool AreExtraGroupsEnding { get; set; }
+    /// <summary>Whether the client of each <see cref="ExtraRaftGroupWorkload"/> makes its last write, even if the group was quiet.</summary>
+    internal bool ShouldExtraGroupsFinish { get; set; }
 
-    internal EventQueue Events { get; } = new();
+    internal VirtualTimeEventQueue Events { get; } = new();
 
     internal ClusterInvariantChecker InvariantChecker { get; } = new();
 
@@ -114,7 +114,7 @@ public sealed class SimulatedCluster
         {
             if (!Events.RunNext())
                 throw new SimulationException("The simulation cannot continue, because no events are scheduled.");
-            if (Violation is { } violation)
+            if (FirstViolation is { } violation)
                 ExceptionDispatchInfo.Throw(violation);
             InvariantChecker.CheckAfterStep(_nodes);
         }

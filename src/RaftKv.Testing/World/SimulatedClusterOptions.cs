@@ -75,14 +75,14 @@ public sealed class SimulatedClusterOptions
 
     internal const long DefaultEntryWindowBytes = 1L << 20;
 
-    /// <summary>How many <see cref="ExtraRaftGroup"/>s share the process of each initial member.</summary>
+    /// <summary>How many <see cref="ExtraRaftGroupWorkload"/>s share the process of each initial member.</summary>
     internal int ExtraGroupCount { get; init; }
 
     /// <summary>With <see cref="Voters"/>, the ordinal of each member's pod.</summary>
-    internal Func<NodeId, int?>? OrdinalOf { get; init; }
+    internal Func<NodeId, int?>? PodOrdinalOf { get; init; }
 
     /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>
-    internal bool HasLogStores { get; init; }
+    internal bool UsesCustomLogStores { get; init; }
 
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions CreateNodeOptions(
@@ -99,8 +99,8 @@ public sealed class SimulatedClusterOptions
             JoinsExisting = !isInitial,
             AutomaticVoterCount = Voters,
             Zone = ZoneOf?.Invoke(node.Id),
-            PodOrdinal = OrdinalOf?.Invoke(node.Id),
-            Formats = node.ProcessFormats,
+            PodOrdinal = PodOrdinalOf?.Invoke(node.Id),
+            SupportedLogFormats = node.ProcessSupportedFormats,
             ActivatesFormats = RaisesFormat,
             TickInterval = tickInterval,
             RequestTimeout = tickInterval * RequestTicks,

@@ -13,15 +13,15 @@ namespace RaftKv.Testing.World;
 internal sealed class SimulatedLogStore : ILogStore
 {
     /// <summary>The file, from the root of the member's disk.</summary>
-    public const string Path = "journal";
+    public const string JournalFilePath = "journal";
 
-    private const int HeaderBytes = sizeof(int) + SHA256.HashSizeInBytes;
+    private const int FrameHeaderBytes = sizeof(int) + SHA256.HashSizeInBytes;
 
     // After a power failure, the member's own record of its flushes can lag by this many frames.
-    private const int UnrecordedFramesMax = 17;
+    private const int FlushRecordLagFramesMax = 17;
 
     private readonly IStorageFile _file;
-    private readonly List<Change> _unflushedChanges = [];
+    private readonly List<LogMutation> _unflushedChanges = [];
     private readonly Dictionary<(long Group, long Index), byte[]> _entries = [];
     private readonly Dictionary<long, byte[]> _hardStates = [];
     private readonly bool _hasLostFlushes;
@@ -29,22 +29,22 @@ internal sealed class SimulatedLogStore : ILogStore
 
     private SimulatedLogStore(IStorageDirectory root)
     {
-        _file = root.Exists(Path) ? root.Open(Path) : root.Create(Path);
+        _file = root.Exists(JournalFilePath) ? root.Open(JournalFilePath) : root.Create(JournalFilePath);
         root.Flush();
         byte[] content = new byte[_file.Length];
         _file.ReadExactly(0, content);
         (int Start, int End) lastFrame = default;
-        foreach ((int start, int end) in Frames(content))
+        foreach ((int start, int end) in FindFrameRanges(content))
         {
-            using BinaryReader reader = new(new MemoryStream(content, start + HeaderBytes, end - start - HeaderBytes));
+            using BinaryReader reader = new(new MemoryStream(content, start + FrameHeaderBytes, end - start - FrameHeaderBytes));
             while (reader.BaseStream.Position < reader.BaseStream.Length)
-                Apply(new Change((Kind)reader.ReadByte(), reader.ReadInt64(), reader.ReadInt64(), reader.ReadBytes(reader.ReadInt32())));
+                Apply(new LogMutation((MutationKind)reader.ReadByte(), reader.ReadInt64(), reader.ReadInt64(), reader.ReadBytes(reader.ReadInt32())));
             lastFrame = (start, end);
         }
 
-        int damagedFrameBytes = content.Length - lastFrame.End >= HeaderBytes ? BitConverter.ToInt32(content, lastFrame.End) : -1;
+        int damagedFrameBytes = content.Length - lastFrame.End >= FrameHeaderBytes ? BitConverter.ToInt32(content, lastFrame.End) : -1;
         _hasLostFlushes = damagedFrameBytes >= 0 && damagedFrameBytes < content.Length
-            && Frames(content, lastFrame.End + HeaderBytes + damagedFrameBytes).Count() >= UnrecordedFramesMax;
+            && FindFrameRanges(content, lastFrame.End + FrameHeaderBytes + damagedFrameBytes).Count() >= FlushRecordLagFramesMax;
 
         // Rewrite and flush the last frame, because after a failed flush it may be only in the cache.
         _file.SetLength(_endOffset = lastFrame.End);
@@ -52,7 +52,7 @@ internal sealed class SimulatedLogStore : ILogStore
         _file.Flush();
     }
 
-    private enum Kind : byte
+    private enum MutationKind : byte
     {
         Append,
         Truncate,
@@ -77,19 +77,21 @@ internal sealed class SimulatedLogStore : ILogStore
     /// log.
     /// </summary>
     public static (long From, long To) DetectableDamageRange(SimulatedDisk flushedDisk) =>
-        flushedDisk.Files().Contains(Path)
-            && Frames(flushedDisk.ReadFile(Path)).SkipLast(UnrecordedFramesMax).ToArray() is [var firstFrame, .., var lastFrame]
+        flushedDisk.Files().Contains(JournalFilePath)
+            && FindFrameRanges(flushedDisk.ReadFile(JournalFilePath)).SkipLast(FlushRecordLagFramesMax)
+                .ToArray() is [var firstFrame, .., var lastFrame]
             ? (firstFrame.End, lastFrame.End)
             : default;
 
     public void Append(long group, long index, ReadOnlySpan<byte> entry) =>
-        _unflushedChanges.Add(new Change(Kind.Append, group, index, entry.ToArray()));
+        _unflushedChanges.Add(new LogMutation(MutationKind.Append, group, index, entry.ToArray()));
 
-    public void Truncate(long group, long first) => _unflushedChanges.Add(new Change(Kind.Truncate, group, first, []));
+    public void Truncate(long group, long first) => _unflushedChanges.Add(new LogMutation(MutationKind.Truncate, group, first, []));
 
-    public void Release(long group, long last) => _unflushedChanges.Add(new Change(Kind.Release, group, last, []));
+    public void Release(long group, long last) => _unflushedChanges.Add(new LogMutation(MutationKind.Release, group, last, []));
 
-    public void WriteHardState(long group, ReadOnlySpan<byte> state) => _unflushedChanges.Add(new Change(Kind.HardState, group, 0, state.ToArray()));
+    public void WriteHardState(long group, ReadOnlySpan<byte> state) =>
+        _unflushedChanges.Add(new LogMutation(MutationKind.HardState, group, 0, state.ToArray()));
 
     public byte[]? ReadHardState(long group) => _hardStates.GetValueOrDefault(group)?.ToArray();
 
@@ -103,9 +105,9 @@ internal sealed class SimulatedLogStore : ILogStore
     {
         using MemoryStream body = new();
         using BinaryWriter writer = new(body);
-        foreach (Change change in _unflushedChanges)
+        foreach (LogMutation change in _unflushedChanges)
         {
-            writer.Write((byte)change.Kind);
+            writer.Write((byte)change.MutationKind);
             writer.Write(change.Group);
             writer.Write(change.Index);
             writer.Write(change.Bytes.Length);
@@ -115,35 +117,35 @@ internal sealed class SimulatedLogStore : ILogStore
         _unflushedChanges.Clear();
         byte[] bytes = body.ToArray();
         _file.Write(_endOffset, [.. BitConverter.GetBytes(bytes.Length), .. SHA256.HashData(bytes), .. bytes]);
-        _endOffset += HeaderBytes + bytes.Length;
+        _endOffset += FrameHeaderBytes + bytes.Length;
         _file.Flush();
     }
 
     public void Dispose() => _file.Dispose();
 
-    private static IEnumerable<(int Start, int End)> Frames(byte[] content, int startOffset = 0)
+    private static IEnumerable<(int Start, int End)> FindFrameRanges(byte[] content, int startOffset = 0)
     {
-        for (int offset = startOffset; content.Length - offset >= HeaderBytes;)
+        for (int offset = startOffset; content.Length - offset >= FrameHeaderBytes;)
         {
             int length = BitConverter.ToInt32(content, offset);
-            if (length < 0 || length > content.Length - offset - HeaderBytes
+            if (length < 0 || length > content.Length - offset - FrameHeaderBytes
                 || !content.AsSpan(offset + sizeof(int), SHA256.HashSizeInBytes).SequenceEqual(
-                    SHA256.HashData(content.AsSpan(offset + HeaderBytes, length))))
+                    SHA256.HashData(content.AsSpan(offset + FrameHeaderBytes, length))))
             {
                 yield break;
             }
-            yield return (offset, offset += HeaderBytes + length);
+            yield return (offset, offset += FrameHeaderBytes + length);
         }
     }
 
-    private void Apply(Change change)
+    private void Apply(LogMutation change)
     {
-        if (change.Kind == Kind.HardState)
+        if (change.MutationKind == MutationKind.HardState)
             _hardStates[change.Group] = change.Bytes;
-        else if (change.Kind == Kind.Append)
+        else if (change.MutationKind == MutationKind.Append)
             _entries.Add((change.Group, change.Index), change.Bytes);
         else
-            RemoveEntries(change.Group, index => change.Kind == Kind.Release ? index <= change.Index : index >= change.Index);
+            RemoveEntries(change.Group, index => change.MutationKind == MutationKind.Release ? index <= change.Index : index >= change.Index);
     }
 
     private void RemoveEntries(long group, Func<long, bool> shouldRemove)
@@ -152,5 +154,5 @@ internal sealed class SimulatedLogStore : ILogStore
             _entries.Remove(key);
     }
 
-    private sealed record Change(Kind Kind, long Group, long Index, byte[] Bytes);
+    private sealed record LogMutation(MutationKind MutationKind, long Group, long Index, byte[] Bytes);
 }

@@ -13,7 +13,7 @@ namespace RaftKv.Testing.World;
 /// A complete member on the simulation's thread: the production runtime, log and state machine, with a disk that survives crashes. Writing and
 /// applying take virtual time, so a crash can interrupt them.
 /// </summary>
-public sealed class SimulatedNode : INetworkMember
+public sealed class SimulatedNode : ISimulatedNetworkMember
 {
     private readonly SimulatedCluster _cluster;
     private readonly SplittableRandom _random;
@@ -74,10 +74,10 @@ public sealed class SimulatedNode : INetworkMember
 
     internal RaftCore? Core => _process?.Core;
 
-    internal IReadOnlyList<ExtraRaftGroup> ExtraGroups => _process?.ExtraGroups ?? [];
+    internal IReadOnlyList<ExtraRaftGroupWorkload> ExtraGroups => _process?.ExtraGroups ?? [];
 
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
-    internal bool HasLogStore => _cluster.Options.HasLogStores && Id.Value % 3 != 0;
+    internal bool UsesCustomLogStore => _cluster.Options.UsesCustomLogStores && Id.Value % 3 != 0;
 
     /// <summary>Until this time, proposals to the member are rejected as busy, or time out with an unknown outcome.</summary>
     internal long OverloadedUntilMicros { get; set; }
@@ -102,7 +102,7 @@ public sealed class SimulatedNode : INetworkMember
     internal int CorruptionBlockingActionCount { get; set; }
 
     /// <summary>The last exception that the state machine threw while applying commands.</summary>
-    internal Exception? MachineFailure { get; set; }
+    internal Exception? LastApplyException { get; set; }
 
     /// <summary>Whether the member was ever asked to stop gracefully. It is never reset, because a leader may learn of the stop late.</summary>
     internal bool WasStopRequested { get; private set; }
@@ -111,21 +111,21 @@ public sealed class SimulatedNode : INetworkMember
     internal long BootNumber { get; private set; }
 
     /// <summary>The identity of the member's disk, as read at the last start. It is 0 for a new disk that was never opened.</summary>
-    internal long Incarnation { get; set; }
+    internal long DiskIncarnation { get; set; }
 
     /// <summary>The formats that the current process supports, or null while the member is down.</summary>
-    internal LogFormatRange? FormatsIfUp => IsUp ? ProcessFormats : null;
+    internal LogFormatRange? FormatsIfUp => IsUp ? ProcessSupportedFormats : null;
 
     /// <summary>Raised when the member's process is gone, after its pending requests have been failed.</summary>
     internal event Action? ProcessExited;
 
     /// <summary>The formats that the current or last process supports.</summary>
-    internal LogFormatRange ProcessFormats { get; private set; } = LogFormatRange.First;
+    internal LogFormatRange ProcessSupportedFormats { get; private set; } = LogFormatRange.First;
 
     /// <summary>The pool for the process's proposals; see <see cref="SimulatedProcess.EnvelopePool"/>.</summary>
     internal EnvelopePool? EnvelopePool => _process?.EnvelopePool;
 
-    bool INetworkMember.ServesSnapshots => _process is { ServesSnapshots: true };
+    bool ISimulatedNetworkMember.ServesSnapshots => _process is { ServesSnapshots: true };
 
     /// <summary>Starts the member from its disk. If the power fails during the start, the member stays down.</summary>
     public void Start()
@@ -191,7 +191,7 @@ public sealed class SimulatedNode : INetworkMember
     public void JumpClock(int ticks)
     {
         _cluster.TraceEvent(Id, "jump", ticks);
-        Conditions.WallClockErrorMicros += ticks * _cluster.Options.TickMicros;
+        Conditions.WallClockAheadMicros += ticks * _cluster.Options.TickMicros;
         for (int i = 0; i < ticks && _process is { IsPaused: false } process; i++)
             process.HandleInputNow(TickInput.Instance);
     }
@@ -209,8 +209,8 @@ public sealed class SimulatedNode : INetworkMember
         _joinsExistingCluster = waits;
         Crash();
         Disk = new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults };
-        Incarnation = 0;
-        _cluster.InvariantChecker.OnWiped(Id);
+        DiskIncarnation = 0;
+        _cluster.InvariantChecker.OnDiskWiped(Id);
     }
 
     /// <summary>Proposes a command at this member, which must be up.</summary>
@@ -255,39 +255,39 @@ public sealed class SimulatedNode : INetworkMember
         Crash();
         if (_unmountedDisk is { } originalDisk)
         {
-            ((Disk, Incarnation), _unmountedDisk) = (originalDisk, null);
+            ((Disk, DiskIncarnation), _unmountedDisk) = (originalDisk, null);
             return;
         }
-        _unmountedDisk = (Disk, Incarnation);
-        (Disk, Incarnation) = (new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults }, 0);
+        _unmountedDisk = (Disk, DiskIncarnation);
+        (Disk, DiskIncarnation) = (new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults }, 0);
     }
 
     /// <summary>Takes the member down, and replaces the content of its disk with the given files.</summary>
     internal void RestoreDisk(IReadOnlyDictionary<string, byte[]> files)
     {
-        long incarnation = Incarnation;
+        long incarnation = DiskIncarnation;
         Wipe(_joinsExistingCluster);
         foreach ((string path, byte[] content) in files)
             Disk.WriteFile(path, content);
-        Incarnation = incarnation;
+        DiskIncarnation = incarnation;
     }
 
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     internal void PostInput(NodeInput input) => _process?.PostInput(input);
 
-    void INetworkMember.PostInput(NodeInput input) => PostInput(input);
+    void ISimulatedNetworkMember.PostInput(NodeInput input) => PostInput(input);
 
-    void INetworkMember.PostInput(GroupId group, NodeInput input) => _process?.PostInput(group, input);
+    void ISimulatedNetworkMember.PostInput(GroupId group, NodeInput input) => _process?.PostInput(group, input);
 
-    void INetworkMember.Receive(Message message) => _process?.Receive(message);
+    void ISimulatedNetworkMember.Receive(Message message) => _process?.Receive(message);
 
-    void INetworkMember.ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
+    void ISimulatedNetworkMember.ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
         _process?.ReceiveDatagram(from, group, datagram);
 
-    void INetworkMember.OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> onOpened, Action onFailed) =>
+    void ISimulatedNetworkMember.OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> onOpened, Action onFailed) =>
         _process!.OpenSnapshot(group, atLeast, onOpened, onFailed);
 
-    void INetworkMember.RunForPeer(Action work)
+    void ISimulatedNetworkMember.RunDiskReadForPeer(Action work)
     {
         if (IsUp)
             RunDiskWork(work);
@@ -324,7 +324,7 @@ public sealed class SimulatedNode : INetworkMember
     private void StartNow()
     {
         BootNumber++;
-        ProcessFormats = Formats;
+        ProcessSupportedFormats = Formats;
         StartFailure = null;
         SimulatedProcess process = new(_cluster, this, _isInitialMember && !_joinsExistingCluster, _random.Fork($"process {BootNumber}"));
         _process = process;

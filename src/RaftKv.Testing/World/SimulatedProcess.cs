@@ -22,7 +22,7 @@ internal sealed class SimulatedProcess
 {
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedNode _node;
-    private readonly SimulationNodeProbe _probe;
+    private readonly SimulationNodeTestHooks _probe;
     private readonly HostRuntime _host;
     private readonly GroupRuntime _group;
     private readonly Queue<Action> _deferredWork = new();
@@ -38,31 +38,32 @@ internal sealed class SimulatedProcess
     {
         (_cluster, _node) = (cluster, node);
         Scheduler = new SimulatedProcessScheduler(cluster, node, this, random.Fork("scheduler"));
-        _probe = new SimulationNodeProbe(cluster, node, this);
+        _probe = new SimulationNodeTestHooks(cluster, node, this);
         RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitialMember, Scheduler, _probe, setup =>
         {
             _transportSetup = setup;
             return new SimulatedTransport(cluster, node, this);
         });
-        DataDirectory directory = DataDirectory.Acquire(node.Disk.Root, ownsRoot: false);
+        DataDirectory directory = DataDirectory.LockWithoutVerifying(node.Disk.Root, ownsRoot: false);
         WriteAheadLog log = OpenLog(directory.Root);
         _host = new HostRuntime(options, directory, log.Identity, log, null, []) { EnvelopePool = new EnvelopePool(poisons: true) };
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();
-        _group = new GroupRuntime(default, options.AllMembers(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
+        _group = new GroupRuntime(
+            default, options.ConfiguredMembersOrSelf(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
         RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
         for (int groupNumber = 0; isInitialMember && groupNumber < cluster.Options.ExtraGroupCount; groupNumber++)
         {
             RaftNodeOptions optionsWithoutProbe = cluster.Options.CreateNodeOptions(
                 node, isInitialMember, Scheduler, probe: null, openTransport: null);
-            ExtraGroups.Add(new ExtraRaftGroup(groupNumber, cluster, node, _host, optionsWithoutProbe, random.Fork($"group {groupNumber}")));
+            ExtraGroups.Add(new ExtraRaftGroupWorkload(groupNumber, cluster, node, _host, optionsWithoutProbe, random.Fork($"group {groupNumber}")));
         }
         if (ExtraGroups.Count > 0)
             _host.EnableSharedLogCompaction();
     }
 
-    public List<ExtraRaftGroup> ExtraGroups { get; } = [];
+    public List<ExtraRaftGroupWorkload> ExtraGroups { get; } = [];
 
     public NodeDriver Driver => _group.Driver;
 
@@ -93,7 +94,7 @@ internal sealed class SimulatedProcess
         _host.Start();
         _group.Start();
         ExtraGroups.ForEach(static group => group.Start());
-        Scheduler.RunAll(ExecutorKind.Loop);
+        Scheduler.RunQueuedJobsNow(ExecutorKind.Loop);
     }
 
     public void End()
@@ -106,7 +107,7 @@ internal sealed class SimulatedProcess
     public void CloseLog()
     {
         if (!_node.Conditions.DiskHangs)
-            Scheduler.RunAll(ExecutorKind.Log);
+            Scheduler.RunQueuedJobsNow(ExecutorKind.Log);
         _host.Log.Dispose();
     }
 
@@ -133,7 +134,7 @@ internal sealed class SimulatedProcess
     public void HandleInputNow(NodeInput input) => Run(() =>
     {
         _group.Post(input);
-        Scheduler.RunAll(ExecutorKind.Loop);
+        Scheduler.RunQueuedJobsNow(ExecutorKind.Loop);
     });
 
     /// <summary>Posts an input to the loop. A paused process gets it when it resumes.</summary>
@@ -179,7 +180,7 @@ internal sealed class SimulatedProcess
     {
         WalOptions options = _cluster.Options.WalOptionsFor(_node.Id, _node.BootNumber);
         int peerCount = _cluster.Options.Members - 1;
-        return _node.HasLogStore
+        return _node.UsesCustomLogStore
             ? OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), peerCount, _node.BootNumber).Log
             : OpenedLog.Open(root.OpenDirectory("wal"), options, peerCount, _node.BootNumber).Log;
     }
@@ -187,7 +188,7 @@ internal sealed class SimulatedProcess
     private IStateMachine OpenMachine(EntryStore store, DataDirectory directory) => MachineFiles.Open(
         store,
         _node.Id,
-        () => directory.OpenStore(default),
+        () => directory.OpenStateMachineDirectory(default),
         files => _cluster.Options.OpenMachine(_node.Id, files),
         damage =>
         {

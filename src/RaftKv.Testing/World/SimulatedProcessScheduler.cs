@@ -12,7 +12,7 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
 {
     // Long enough for messages to queue up behind a tick, so that the loop handles batches too.
     private const long LoopWakeDelayMicrosMax = 100;
-    private const long HangPollMicros = 10_000;
+    private const long DiskHangPollMicros = 10_000;
 
     private static readonly DateTimeOffset _epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
@@ -32,13 +32,13 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
         return _clockMicros;
     }
 
-    public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(cluster.NowMicros + node.Conditions.WallClockErrorMicros);
+    public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(cluster.NowMicros + node.Conditions.WallClockAheadMicros);
 
     public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) =>
         _executors[kind] = new SimulatedExecutor(this, kind, onError);
 
     /// <summary>Runs all of an executor's queued jobs immediately.</summary>
-    public void RunAll(ExecutorKind kind) => _executors[kind].RunAll();
+    public void RunQueuedJobsNow(ExecutorKind kind) => _executors[kind].RunQueuedJobsNow();
 
     protected override void ScheduleAfter(TimeSpan delay, Action work)
     {
@@ -64,7 +64,7 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
     private void RunUnlessDiskHangs(Action job)
     {
         if (node.Conditions.DiskHangs)
-            cluster.Events.ScheduleAfter(HangPollMicros, () => process.RunOrDefer(() => RunUnlessDiskHangs(job)));
+            cluster.Events.ScheduleAfter(DiskHangPollMicros, () => process.RunOrDefer(() => RunUnlessDiskHangs(job)));
         else
             job();
     }
@@ -87,13 +87,13 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
 
         public override Task StopAsync() => Task.CompletedTask;
 
-        public void RunAll()
+        public void RunQueuedJobsNow()
         {
             while (_jobs.Count > 0)
                 RunNext();
         }
 
-        protected override void Add(Job job)
+        protected override void Enqueue(Job job)
         {
             _jobs.Enqueue(job);
             scheduler.Schedule(kind, RunNext);
@@ -103,7 +103,7 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
         {
             if (!_jobs.TryDequeue(out Job job))
                 return;
-            using DedicatedThread.SynchronizationContextScope scope = new(SyncContext);
+            using DedicatedThreadContext.SynchronizationContextScope scope = new(SyncContext);
             try
             {
                 job.Run();

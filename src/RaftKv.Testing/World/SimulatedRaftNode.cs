@@ -11,7 +11,7 @@ namespace RaftKv.Testing.World;
 internal sealed class SimulatedRaftNode(
     SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, RaftNode runtime, SplittableRandom random) : IRaftNode
 {
-    private const double BusyChance = 0.6;
+    private const double BusyRejectionChance = 0.6;
 
     private readonly LinkedList<Action<RaftKvException>> _inFlightFailureCallbacks = new();
     private RaftNodeStatus? _finalStatus;
@@ -135,7 +135,7 @@ internal sealed class SimulatedRaftNode(
         if (Status.StopReason is not null || cluster.NowMicros >= node.OverloadedUntilMicros)
             return CallAsync(() => write(command), WriteOutcome.Unknown);
         RaftKvException overloadError = new("The memory budget for requests is exhausted.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
-        if (!random.Chance(BusyChance))
+        if (!random.Chance(BusyRejectionChance))
         {
             CallInProcess(() => write(command), WriteOutcome.Unknown, static _ => { }, static _ => { });
             overloadError = new RaftKvException("The request did not complete before its deadline.", WriteOutcome.Unknown)

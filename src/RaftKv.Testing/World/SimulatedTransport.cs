@@ -31,12 +31,12 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
     public void Announce(GroupId group, LogIndex applied)
     {
         foreach (NodeId peer in _peers)
-            Network?.SendProgress(node.Id, peer, group, applied);
+            Network?.SendAppliedIndex(node.Id, peer, group, applied);
     }
 
     public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers) => _peers = [.. peers.Keys.Where(peer => peer != node.Id).Order()];
 
-    public void SendMembers(NodeId to, MemberNotice notice) => Network?.SendMembers(node.Id, to, notice);
+    public void SendMembers(NodeId to, MemberNotice notice) => Network?.SendConfiguration(node.Id, to, notice);
 
     public void SendRepair(NodeId to, RepairNotice notice) => Network?.SendRepair(node.Id, to, notice);
 

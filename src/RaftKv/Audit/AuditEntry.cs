@@ -7,13 +7,13 @@ namespace RaftKv.Audit;
 internal sealed class AuditEntry(string sourceInterface, string action, string remoteAddress)
 {
     /// <summary>The header with which <c>raftkv</c> marks its calls of the etcd API. Its value is <see cref="OsAccount"/>, URI-escaped.</summary>
-    public const string ToolHeader = "raftkv-operator";
+    public const string CliOperatorHeaderName = "raftkv-operator";
 
     /// <summary>The header with the operation on a job or queue that a call of <c>raftkv</c> is part of. Servers see only its keys.</summary>
-    public const string CommandHeader = "raftkv-command";
+    public const string CliCommandHeaderName = "raftkv-command";
 
     /// <summary>The key in an HTTP request's items for the name of a user who has logged in outside ASP.NET Core's authentication.</summary>
-    public static readonly object UserNameItemKey = new();
+    public static readonly object UserNameHttpItemKey = new();
 
     /// <summary>The operating system account of this process, as <c>user@host</c>.</summary>
     public static string ProcessOsAccount => $"{Environment.UserName}@{Environment.MachineName}";

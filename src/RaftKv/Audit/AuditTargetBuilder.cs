@@ -13,13 +13,13 @@ namespace RaftKv.Audit;
 /// </remarks>
 internal sealed class AuditTargetBuilder
 {
-    private const int TextBytesMax = 1024;
-    private const int LengthMax = 16 * 1024;
+    private const int FieldValueBytesMax = 1024;
+    private const int TotalLengthMax = 16 * 1024;
 
-    private static readonly HashSet<string> KeyFields = ["key", "end", "range_end", "key_prefix", "prefix"];
+    private static readonly HashSet<string> StoreKeyFieldNames = ["key", "end", "range_end", "key_prefix", "prefix"];
 
     private static readonly HashSet<string> LoggableTextFields =
-        [.. KeyFields, "name", "user", "role", "queue", "id", "object", "position", "address", "peerURLs", "version", "state", "command"];
+        [.. StoreKeyFieldNames, "name", "user", "role", "queue", "id", "object", "position", "address", "peerURLs", "version", "state", "command"];
 
     // The fields of the entry itself. A request's field of the same name gets a prefix, so that it is not mistaken for the caller's.
     private static readonly HashSet<string> ReservedFieldNames = ["user", "account", "remote", "via", "member", "reason"];
@@ -33,7 +33,7 @@ internal sealed class AuditTargetBuilder
     /// <summary>Adds a number, a Boolean or the name of a constant.</summary>
     public void AddLiteral(string path, string literal)
     {
-        _isTruncated |= _fieldsText.Length > LengthMax;
+        _isTruncated |= _fieldsText.Length > TotalLengthMax;
         if (!_isTruncated)
         {
             _fieldsText.Append(_fieldsText.Length == 0 ? "" : " ").Append(ReservedFieldNames.Contains(path) ? "target." : "").Append(path).Append('=')
@@ -42,9 +42,9 @@ internal sealed class AuditTargetBuilder
     }
 
     /// <summary>Adds text or bytes from a user, if the last part of the path is a field that holds a name.</summary>
-    public void AddText(string path, ReadOnlySpan<byte> text)
+    public void AddTextIfLoggable(string path, ReadOnlySpan<byte> text)
     {
-        if (!text.IsEmpty && LoggableTextFields.Contains(FieldOf(path)))
+        if (!text.IsEmpty && LoggableTextFields.Contains(LastPathSegment(path)))
             AddLiteral(path, $"\"{Escape(text)}\"");
     }
 
@@ -61,8 +61,8 @@ internal sealed class AuditTargetBuilder
                 foreach (JsonElement item in json.EnumerateArray())
                     AddJson(item, path);
                 break;
-            case JsonValueKind.String when LoggableTextFields.Contains(FieldOf(path)):
-                AddEncoded(path, json.GetString()!);
+            case JsonValueKind.String when LoggableTextFields.Contains(LastPathSegment(path)):
+                AddTextOrBase64Key(path, json.GetString()!);
                 break;
             case JsonValueKind.Number or JsonValueKind.True when path.Length > 0 && json.GetRawText() is not "0" and var literal:
                 AddLiteral(path, literal);
@@ -70,25 +70,25 @@ internal sealed class AuditTargetBuilder
         }
     }
 
-    /// <summary>As <see cref="AddText"/>, but decodes a key from base64 or base64url.</summary>
-    public void AddEncoded(string path, string text)
+    /// <summary>As <see cref="AddTextIfLoggable"/>, but decodes a key from base64 or base64url.</summary>
+    public void AddTextOrBase64Key(string path, string text)
     {
         string base64Url = text.Replace('+', '-').Replace('/', '_');
-        AddText(path, KeyFields.Contains(FieldOf(path)) && Base64Url.IsValid(base64Url)
+        AddTextIfLoggable(path, StoreKeyFieldNames.Contains(LastPathSegment(path)) && Base64Url.IsValid(base64Url)
             ? Base64Url.DecodeFromChars(base64Url)
             : Encoding.UTF8.GetBytes(text));
     }
 
     public override string ToString() => _isTruncated ? $"{_fieldsText} truncated=true" : _fieldsText.ToString();
 
-    private static string FieldOf(string path) => path[(path.LastIndexOf('.') + 1)..];
+    private static string LastPathSegment(string path) => path[(path.LastIndexOf('.') + 1)..];
 
     private static string Escape(ReadOnlySpan<byte> text)
     {
         StringBuilder escapedText = new();
         for (int offset = 0, length; offset < text.Length; offset += length)
         {
-            if (offset >= TextBytesMax)
+            if (offset >= FieldValueBytesMax)
                 return escapedText.Append("\\...").ToString();
             if (Rune.DecodeFromUtf8(text[offset..], out Rune rune, out length) == OperationStatus.Done && IsVisible(rune))
             {

@@ -8,15 +8,15 @@ namespace RaftKv.Audit;
 /// <param name="member">Returns the cluster's name and this member's name, as <c>cluster/member</c>.</param>
 internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> member)
 {
-    public const string Category = "RaftKv.Audit";
+    public const string LoggerCategory = "RaftKv.Audit";
 
     private const string MessageTemplate = "{Action} {Result}: user=\"{User}\" account=\"{Account}\" remote={Remote} via={Via} member={Member} "
         + "reason=\"{Reason}\" {Target}";
 
-    private readonly ILogger _logger = loggers?.CreateLogger(Category) ?? NullLogger.Instance;
+    private readonly ILogger _logger = loggers?.CreateLogger(LoggerCategory) ?? NullLogger.Instance;
 
     /// <summary>Whether entries with <see cref="AuditEntry.IsKeyWrite"/> are logged.</summary>
-    public bool IncludesKeyWrites => _logger.IsEnabled(LogLevel.Debug);
+    public bool LogsKeyWrites => _logger.IsEnabled(LogLevel.Debug);
 
     /// <summary>Whether an action's name marks it as a status query. Tools poll those, so they are not recorded.</summary>
     public static bool IsStatusQuery(string? action) => action?.EndsWith("status", StringComparison.OrdinalIgnoreCase) == true;

@@ -28,9 +28,9 @@ internal sealed record BackupFileName(ulong HistoryId, DateTimeOffset CapturedAt
     /// The sequence number of a scheduled full backup, or 0 for an unscheduled one. Earlier builds used odd IDs. Each of their full backups gets a
     /// distinct negative generation.
     /// </summary>
-    public long Generation => Id % 2 == 0 ? Id >> GenerationShift : -Id;
+    public long FullBackupGeneration => Id % 2 == 0 ? Id >> GenerationShift : -Id;
 
-    public bool IsFull => FromRevision == 0;
+    public bool IsFullBackup => FromRevision == 0;
 
     /// <summary>Converts to the file name in the backup target.</summary>
     public static implicit operator string(BackupFileName name) => name.ToString();
@@ -70,7 +70,7 @@ internal sealed record BackupFileName(ulong HistoryId, DateTimeOffset CapturedAt
     public override string ToString()
     {
         string prefix = $"{Describe(HistoryId)}-{CapturedAt.UtcDateTime.ToString(TimeFormat, Culture)}";
-        return IsFull
+        return IsFullBackup
             ? string.Create(Culture, $"{prefix}-{Revision}-{Id:x12}.full")
             : string.Create(Culture, $"{prefix}-{FromRevision}-{Revision}-{Id:x12}-{ParentId:x12}.changes");
     }

@@ -43,14 +43,14 @@ public sealed class RangeReader : IDisposable
     public bool More { get; private set; }
 
     /// <summary>Counts the keys in the range, ignoring the limit and the revision filters.</summary>
-    public long Count() => _totalKeyCount ??= RunQuery(MvccQueries.Count(_keys, _options.Revision)).Count;
+    public long Count() => _totalKeyCount ??= RunQuery(MvccQueryAdapter.CreateCountQuery(_keys, _options.Revision)).Count;
 
     /// <summary>Reads the next pairs. It returns at least one pair, unless none are left.</summary>
     /// <param name="bytesMax">The maximum size of the result, counting keys, values and 64 bytes per pair.</param>
     public IReadOnlyList<KeyValue> Read(int bytesMax)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(bytesMax);
-        return MvccQueries.ToPairs(ReadNextPage(_options.KeysOnly, bytesMax));
+        return MvccQueryAdapter.ToPairs(ReadNextPage(_options.KeysOnly, bytesMax));
     }
 
     /// <summary>Reads the next pairs into a buffer, which allocates less. The pairs are valid until you reuse the buffer.</summary>
@@ -60,7 +60,7 @@ public sealed class RangeReader : IDisposable
     public IReadOnlyList<KeyValue> Read(Memory<byte> buffer)
     {
         ArgumentOutOfRangeException.ThrowIfZero(buffer.Length, nameof(buffer));
-        return MvccQueries.ToPairs(ReadNextPage(_options.KeysOnly, buffer.Length, buffer));
+        return MvccQueryAdapter.ToPairs(ReadNextPage(_options.KeysOnly, buffer.Length, buffer));
     }
 
     /// <summary>Visits the remaining pairs without reading their values, so that you can compute the total size in advance.</summary>
@@ -71,7 +71,7 @@ public sealed class RangeReader : IDisposable
         while (!IsDone)
         {
             foreach (Storage.Mvcc.KeyValue pair in ReadNextPage(keysOnly: true, KeyScanBatchBytes))
-                visit(MvccQueries.ToPair(pair), _options.KeysOnly ? 0 : (int)pair.ValueLength);
+                visit(MvccQueryAdapter.ToPair(pair), _options.KeysOnly ? 0 : (int)pair.ValueLength);
         }
     }
 
@@ -86,16 +86,16 @@ public sealed class RangeReader : IDisposable
         if (_remainingRange is not { } remainingRange)
             return [];
         long limit = _options.Limit > 0 ? _options.Limit - _returnedCount : 0;
-        Storage.Mvcc.RangeResult page = RunQuery(MvccQueries.CreateNextPageQuery(remainingRange, _options, limit, keysOnly, bytesMax, buffer));
+        Storage.Mvcc.RangeResult page = RunQuery(MvccQueryAdapter.CreateNextPageQuery(remainingRange, _options, limit, keysOnly, bytesMax, buffer));
         _returnedCount += page.Items.Count;
-        _remainingRange = page.IsCut ? remainingRange.After(page.Items[^1].Key) : null;
+        _remainingRange = page.IsCut ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         More = page is { IsCut: false, More: true };
         if (IsDone && !More && !_options.HasRevisionFilter)
             _totalKeyCount = _returnedCount;
         return page.Items;
     }
 
-    private Storage.Mvcc.RangeResult RunQuery(RangeQuery query) => _reader.WithStore(store => store == _store
+    private Storage.Mvcc.RangeResult RunQuery(RangeQuery query) => _reader.WithPinnedStore(store => store == _store
         ? ThrowIfValueDropped(_view.Range(query))
         : throw new RaftKvException(
             "The range read was interrupted, because the store was replaced by a snapshot from another member.", WriteOutcome.NotApplied)

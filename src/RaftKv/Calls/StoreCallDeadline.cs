@@ -10,26 +10,27 @@ namespace RaftKv.Calls;
 internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimestamp)
 {
     // A step that starts within this share of the timeout relies on its own timeout.
-    private const double JustStartedFraction = 0.02;
+    private const double NegligibleElapsedFraction = 0.02;
 
     /// <summary>The time until the deadline. It is negative afterward.</summary>
     public TimeSpan RemainingTime => timeout is null ? TimeSpan.MaxValue : timeout.Duration - timeout.TimeProvider.GetElapsedTime(startTimestamp);
 
-    private bool HasJustStarted => timeout is null || timeout.TimeProvider.GetElapsedTime(startTimestamp) < timeout.Duration * JustStartedFraction;
+    private bool IsElapsedTimeNegligible =>
+        timeout is null || timeout.TimeProvider.GetElapsedTime(startTimestamp) < timeout.Duration * NegligibleElapsedFraction;
 
     /// <summary>Waits for a step that changes nothing for the caller, at most until the deadline.</summary>
     public ValueTask WithDeadline(ValueTask stepTask) =>
-        stepTask.IsCompleted || HasJustStarted ? stepTask : WaitAsync(stepTask.AsTask(), WriteOutcome.NotApplied);
+        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitAsync(stepTask.AsTask(), WriteOutcome.NotApplied);
 
     /// <summary>Waits for a step, at most until the deadline.</summary>
     /// <param name="stepTask">The step.</param>
     /// <param name="outcome">The call's outcome if the deadline passes first.</param>
     public ValueTask<T> WithDeadline<T>(ValueTask<T> stepTask, WriteOutcome outcome) =>
-        stepTask.IsCompleted || HasJustStarted ? stepTask : WaitForResultAsync(stepTask.AsTask(), outcome);
+        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitForResultAsync(stepTask.AsTask(), outcome);
 
     /// <summary>Proposes a command, and waits for its result at most until the deadline. The payload must stay valid until then.</summary>
     public ValueTask<CommandResult> ProposeAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
-        HasJustStarted ? node.ProposeAsync(payload, cancellationToken) : ProposeWithDeadlineAsync(node, payload, cancellationToken);
+        IsElapsedTimeNegligible ? node.ProposeAsync(payload, cancellationToken) : ProposeWithDeadlineAsync(node, payload, cancellationToken);
 
     // An abandoned proposal has an unknown outcome. Waiting for a leader first keeps the outcome NotApplied if there is none.
     private async ValueTask<CommandResult> ProposeWithDeadlineAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)

@@ -11,7 +11,7 @@ namespace RaftKv.Calls;
 
 /// <summary>
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
-/// state machine recognizes its <see cref="SessionStamp"/>.
+/// state machine recognizes its <see cref="WriteDeduplicationStamp"/>.
 /// </summary>
 internal sealed class StoreProposer(
     IRaftNode node, StoreRequestValidator validator, WriteAdmissionController admission, CallTimeout timeout, long inFlightBytesMax)
@@ -20,7 +20,7 @@ internal sealed class StoreProposer(
     private const int LargeCommandBytesMin = 16 * 1024;
 
     // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
-    private static readonly TimeSpan _formatWaitMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _formatActivationWaitMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _formatPollInterval = TimeSpan.FromMilliseconds(20);
 
     private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(20);
@@ -63,8 +63,8 @@ internal sealed class StoreProposer(
     public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
     {
         StoreCallDeadline deadline = timeout.StartDeadline();
-        await RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
-        SessionStamp firstStamp = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, CreatesSession: true);
+        await WaitForActiveFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
+        WriteDeduplicationStamp firstStamp = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, CreatesSession: true);
         OperationCommand emptyCommand = new(Operation.Nested(Transaction.Always()));
         await deadline.WithDeadline(
             ProposeAsync(emptyCommand, null, EnsureApplied, cancellationToken, firstStamp), WriteOutcome.NotApplied).InPlace();
@@ -72,10 +72,10 @@ internal sealed class StoreProposer(
     }
 
     /// <inheritdoc cref="KeyValueStore.WriteOnceAsync"/>
-    public ValueTask<OperationResult?> RunOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken)
+    public ValueTask<OperationResult?> RunDeduplicatedAsync(Operation operation, WriteId id, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(operation);
-        if (id is not { Session: not 0, Slot: >= 0 and < SessionStamp.SlotsMax - 1, Sequence: > 0 })
+        if (id is not { Session: not 0, Slot: >= 0 and < WriteDeduplicationStamp.InFlightWritesMax - 1, Sequence: > 0 })
         {
             throw new ArgumentOutOfRangeException(nameof(id), id,
                 "A write ID needs a session, a slot from 0 to 131,070 and a sequence of at least 1.");
@@ -83,7 +83,7 @@ internal sealed class StoreProposer(
         if (operation.HasTimeToLive)
             throw new InvalidRequestException(RequestError.Contradiction, "WriteOnceAsync does not support TimeToLive. Attach the key to a lease.");
         // Slot 0 is reserved for the write that opened the session.
-        SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, CreatesSession: false);
+        WriteDeduplicationStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, CreatesSession: false);
         return ProposeAsync(
             new OperationCommand(operation), operation,
             static result => result.Status == StoreCommandStatus.SessionEvicted ? null : EnsureApplied(result).Operation, cancellationToken, stamp);
@@ -102,7 +102,7 @@ internal sealed class StoreProposer(
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<T> ProposeAsync<T>(
         StoreCommand command, Operation? toValidate, Func<StoreResult, T> convert, CancellationToken cancellationToken,
-        SessionStamp callerStamp = default)
+        WriteDeduplicationStamp callerStamp = default)
     {
         bool hasCallerStamp = callerStamp.SessionId != 0;
         if (toValidate is not null)
@@ -111,7 +111,7 @@ internal sealed class StoreProposer(
         StoreCallDeadline deadline = timeout.StartDeadline();
         for (int attempt = 0; ; attempt++)
         {
-            SessionStamp stamp = hasCallerStamp || node.Status.ActiveFormat.Machine < MachineFormat.Second
+            WriteDeduplicationStamp stamp = hasCallerStamp || node.Status.ActiveFormat.Machine < MachineFormat.Second
                 ? callerStamp
                 : _session.AcquireSlot() ?? default;
             (bool hasResult, bool shouldPause) = (false, false);
@@ -127,7 +127,7 @@ internal sealed class StoreProposer(
                 if (!isAdmitted)
                     await admission.WaitForSpaceAsync(command, deadline.RemainingTime, cancellationToken).InPlace();
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
-                    await deadline.WithDeadline(RequireFormatAsync(payload.Span[0], cancellationToken)).InPlace();
+                    await deadline.WithDeadline(WaitForActiveFormatAsync(payload.Span[0], cancellationToken)).InPlace();
                 if (BeforeProposal is { } beforeProposal)
                     await deadline.WithDeadline(beforeProposal(command, cancellationToken)).InPlace();
                 StoreResult result;
@@ -142,7 +142,7 @@ internal sealed class StoreProposer(
                 }
                 hasResult = result.Status != StoreCommandStatus.SessionEvicted;
                 if (!hasResult && !hasCallerStamp)
-                    shouldPause = !_session.Renew(stamp.SessionId);
+                    shouldPause = !_session.ReplaceUnknownSession(stamp.SessionId);
                 if (IsFinalResult(result, payload, hasCallerStamp, mayHaveRun, deadline))
                 {
                     command.OnCompleted();
@@ -189,18 +189,18 @@ internal sealed class StoreProposer(
     }
 
     /// <summary>Proposes an idempotent command once, without a session. The caller retries on failure.</summary>
-    public async ValueTask<StoreResult> ProposeOnceAsync(StoreCommand command) =>
+    public async ValueTask<StoreResult> ProposeWithoutSessionAsync(StoreCommand command) =>
         DecodeResult(await node.ProposeAsync(CommandCodec.Write(command)).InPlace());
 
     /// <summary>
     /// Proposes an idempotent command whose result is not needed. Returns once the command is ordered before all later commands and linearizable
     /// reads. The caller retries on failure.
     /// </summary>
-    public ValueTask CommitAsync(StoreCommand command) => node.CommitAsync(CommandCodec.Write(command));
+    public ValueTask ProposeIgnoringResultAsync(StoreCommand command) => node.CommitAsync(CommandCodec.Write(command));
 
     /// <summary>Waits briefly until a state machine format is active. A format is inactive only just after bootstrap and during upgrades.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotActive"/>: the format did not become active.</exception>
-    public async ValueTask RequireFormatAsync(int format, CancellationToken cancellationToken)
+    public async ValueTask WaitForActiveFormatAsync(int format, CancellationToken cancellationToken)
     {
         if (format <= node.Status.ActiveFormat.Machine)
             return;
@@ -210,7 +210,7 @@ internal sealed class StoreProposer(
         while (format > node.Status.ActiveFormat.Machine)
         {
             // A request timeout may be shorter than the wait. The caller should still learn that the format is the cause.
-            if (_hasFormatWaitExpired || waitedTime > _formatWaitMax
+            if (_hasFormatWaitExpired || waitedTime > _formatActivationWaitMax
                 || (deadline.RemainingTime <= _formatPollInterval && waitedTime > timeout.Duration / 2))
             {
                 _hasFormatWaitExpired = true;
@@ -258,16 +258,17 @@ internal sealed class StoreProposer(
         NotAppliedError(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
     // A request close to the size limit has no room for its session stamp, so it is sent without one.
-    private ReadOnlyMemory<byte> Encode(StoreCommand command, FieldWriter writer, bool hasCallerStamp, ref SessionStamp stamp, ref int reservedBytes)
+    private ReadOnlyMemory<byte> Encode(
+        StoreCommand command, FieldWriter writer, bool hasCallerStamp, ref WriteDeduplicationStamp stamp, ref int reservedBytes)
     {
-        CommandCodec.Measure(command, writer, stamp);
+        CommandCodec.MeasureEncodedSize(command, writer, stamp);
         if (writer.Length > validator.RequestBytesMax && stamp.SessionId != 0)
         {
             if (!hasCallerStamp)
                 _session.ReleaseSlot(stamp, hasResult: false);
             stamp = default;
             writer.Reset();
-            CommandCodec.Measure(command, writer, stamp);
+            CommandCodec.MeasureEncodedSize(command, writer, stamp);
         }
         validator.CheckSize(writer.Length);
         // Reject rather than wait for memory. The command must be encoded now, because the caller may reuse its buffers after the call returns.
@@ -281,7 +282,8 @@ internal sealed class StoreProposer(
     }
 
     private async Task<(StoreResult Result, bool MayHaveRun)> RetryAsync(
-        ReadOnlyMemory<byte> payload, SessionStamp stamp, RaftKvException failure, StoreCallDeadline deadline, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> payload, WriteDeduplicationStamp stamp, RaftKvException failure, StoreCallDeadline deadline,
+        CancellationToken cancellationToken)
     {
         bool hasSession = stamp.SessionId != 0;
         bool mayHaveRun = failure.Outcome == WriteOutcome.Unknown;

@@ -17,17 +17,17 @@ namespace RaftKv.Calls;
 internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 {
     // A page is cut short at this size, so that large values do not make it huge.
-    private const long PageBytesMax = 1024 * 1024;
+    private const long RangePageBytesMax = 1024 * 1024;
 
     private static readonly TimeSpan SweepPollInterval = TimeSpan.FromMilliseconds(10);
 
     // One index per store instance, so that the index is discarded when a state transfer replaces the store.
-    private readonly ConditionalWeakTable<MvccStore, CreateRevisionIndex> _creationIndexes = [];
+    private readonly ConditionalWeakTable<MvccStore, KeyCreationOrderIndex> _creationIndexes = [];
 
     /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>
-    public CreateRevisionIndex CreationIndex => _creationIndexes.GetOrCreateValue(machine.Store);
+    public KeyCreationOrderIndex CreationIndex => _creationIndexes.GetOrCreateValue(machine.Store);
 
-    public long RecordGeneration => machine.RecordGeneration;
+    public long RecordGeneration => machine.RecordChangeGeneration;
 
     public long CompactedRevision => machine.Store.CompactedRevision;
 
@@ -39,14 +39,14 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         ReadThreadAwaitable.SwitchAfterBarrierAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);
 
     /// <summary>Runs a read on a new snapshot. The result must not refer to the snapshot, which is disposed on return.</summary>
-    public T Read<T>(Func<MvccReadTransaction, T> read) => WithStore(store =>
+    public T Read<T>(Func<MvccReadTransaction, T> read) => WithPinnedStore(store =>
     {
         using MvccReadTransaction snapshot = store.BeginRead();
         return read(snapshot);
     });
 
     /// <summary>Runs a function while the store is protected from being replaced or closed.</summary>
-    public T WithStore<T>(Func<MvccStore, T> use)
+    public T WithPinnedStore<T>(Func<MvccStore, T> use)
     {
         EnterRead();
         try
@@ -67,13 +67,14 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// <summary>
     /// Whether data read earlier from the given store may still be served: the store was not replaced, and the member still serves reads.
     /// </summary>
-    public bool CanServe(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
+    public bool CanStillServeFrom(MvccStore? store) =>
+        store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
 
     /// <summary>Waits until this member has freed the space of the compacted history, or no longer serves its store.</summary>
-    public async Task WaitForSweepAsync(CancellationToken cancellationToken)
+    public async Task WaitForCompactionSweepAsync(CancellationToken cancellationToken)
     {
-        while (machine.Store is { CompactionPending: true } store && CanServe(store))
-            await Task.Delay(SweepPollInterval, Scheduler.Of(node.Time), cancellationToken).InPlace();
+        while (machine.Store is { CompactionPending: true } store && CanStillServeFrom(store))
+            await Task.Delay(SweepPollInterval, Scheduler.FromTimeProvider(node.Time), cancellationToken).InPlace();
     }
 
     /// <summary>Opens an image of the store's current state.</summary>
@@ -99,7 +100,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         try
         {
             EnsureReadable(node.Status);
-            return machine.Store.TryGet(key, out KeyValueEntry entry) ? MvccQueries.ToPair(entry) : null;
+            return machine.Store.TryGet(key, out KeyValueEntry entry) ? MvccQueryAdapter.ToPair(entry) : null;
         }
         catch (StorageException damage)
         {
@@ -111,15 +112,15 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    public RangeResult Range(KeyRange keys, RangeOptions options) => Range(MvccQueries.CreateRangeQuery(keys, options));
+    public RangeResult Range(KeyRange keys, RangeOptions options) => Range(MvccQueryAdapter.CreateRangeQuery(keys, options));
 
     /// <summary>
     /// Reads the first page of a range. The remaining keys are not counted, because each page would then scan the whole rest of the range.
     /// </summary>
     public RangeResult ReadPage(KeyRange keys, long revision, int limit, bool keysOnly) =>
-        Range(MvccQueries.CreatePageQuery(keys, revision, limit, keysOnly, PageBytesMax));
+        Range(MvccQueryAdapter.CreatePageQuery(keys, revision, limit, keysOnly, RangePageBytesMax));
 
-    public long Count(KeyRange keys, long revision) => Range(MvccQueries.Count(keys, revision)).Count;
+    public long Count(KeyRange keys, long revision) => Range(MvccQueryAdapter.CreateCountQuery(keys, revision)).Count;
 
     /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
     /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
@@ -157,7 +158,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         Storage.Mvcc.RangeResult rangeResult = new SnapshotView(
             snapshot, query.Target == RangeTarget.CreateRevision ? CreationIndex : null).Range(query);
         EnsureReadable(rangeResult.Status, query.Revision, snapshot);
-        return MvccQueries.ToResult(rangeResult, snapshot.Revision);
+        return MvccQueryAdapter.ToResult(rangeResult, snapshot.Revision);
     });
 
     private void EnterRead()

@@ -20,10 +20,11 @@ internal sealed class StoreSnapshotCopy : IDisposable
     public long Revision => _exporter.Backup.Revision;
 
     /// <summary>The size of the copy if it is the store's file. For a compressed copy, it is only an estimate.</summary>
-    public long FileBytes => _key is null ? _exporter.Backup.Length : EncryptedBackupFormat.FileBytes(_exporter.Backup.Length);
+    public long FileBytes => _key is null ? _exporter.Backup.Length : EncryptedBackupFormat.FileBytesForContent(_exporter.Backup.Length);
 
     /// <summary>Takes a checkpoint, and opens it for copying.</summary>
-    public static StoreSnapshotCopy Begin(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) => reader.WithStore(
+    public static StoreSnapshotCopy CheckpointAndOpen(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) =>
+        reader.WithPinnedStore(
         store =>
     {
         machine.Checkpoint();
@@ -56,7 +57,7 @@ internal sealed class StoreSnapshotCopy : IDisposable
     }
 
     // The store may be replaced or closed between two reads, so each read checks it.
-    private int Read(long offset, Memory<byte> piece) => _reader.WithStore(store =>
+    private int Read(long offset, Memory<byte> piece) => _reader.WithPinnedStore(store =>
     {
         if (store != _store)
         {

@@ -30,7 +30,7 @@ internal sealed class WriteAdmissionController(
         : null;
 
     /// <summary>
-    /// Lets a command use the reserve if the caller is in a <see cref="SpaceReserveScope"/>, and checks that the store has room for it.
+    /// Lets a command use the reserve if the caller is in a <see cref="ReservedSpaceAccessScope"/>, and checks that the store has room for it.
     /// </summary>
     /// <returns>False if the caller must call <see cref="WaitForSpaceAsync"/> before it proposes the command.</returns>
     /// <exception cref="RaftKvException">The command is rejected, and was not proposed.</exception>
@@ -38,12 +38,13 @@ internal sealed class WriteAdmissionController(
     {
         if (!machine.IsOpen)
             return true;
-        if (SpaceReserveScope.CurrentUse is not SpaceReserveUse.None and var reserveUse && (command is OperationCommand || command.GrowsStore)
+        if (ReservedSpaceAccessScope.CurrentUse is not ReservedSpaceAccessReason.None and var reserveUse
+            && (command is OperationCommand || command.CanGrowStore)
             && node.Status.ActiveFormat.Machine >= MachineFormat.Eighth)
         {
             command.ReserveUse = reserveUse;
         }
-        if (command.GrowsStore && ShouldWaitForSpace(command, machine.Signal.Revision, waitedTime: TimeSpan.Zero))
+        if (command.CanGrowStore && ShouldWaitForSpace(command, machine.Signal.Revision, waitedTime: TimeSpan.Zero))
             return false;
         ThrowIfRejected(command);
         return true;
@@ -71,7 +72,7 @@ internal sealed class WriteAdmissionController(
     {
         if (FindBlockingAlarm(command) is not { } kind)
             return;
-        throw kind != AlarmKind.NoSpace || command.ReserveUse == SpaceReserveUse.None
+        throw kind != AlarmKind.NoSpace || command.ReserveUse == ReservedSpaceAccessReason.None
             ? CreateAlarmError(kind)
             : new("The store has reached its quota, and has used up the reserve for work that frees space. Compact, or raise StoreBytesMax.",
                 WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
@@ -79,10 +80,10 @@ internal sealed class WriteAdmissionController(
 
     private AlarmKind? FindBlockingAlarm(StoreCommand command)
     {
-        bool isFull = command.ReserveUse == SpaceReserveUse.None
+        bool isFull = command.ReserveUse == ReservedSpaceAccessReason.None
             ? spaceMonitor.IsFull
-            : command.ReserveUse == SpaceReserveUse.CleanupStep && !spaceMonitor.HasReserveLeft();
-        return StoredAlarmTable.FindBlockingAlarm(command, machine.Alarms) ?? (isFull && command.GrowsStore ? AlarmKind.NoSpace : null);
+            : command.ReserveUse == ReservedSpaceAccessReason.CleanupStep && !spaceMonitor.HasReserveLeft();
+        return StoredAlarmTable.FindBlockingAlarm(command, machine.Alarms) ?? (isFull && command.CanGrowStore ? AlarmKind.NoSpace : null);
     }
 
     // Whether the command lacks room now, but may get it from a checkpoint, or because the leader drops the history up to a revision.
@@ -90,7 +91,7 @@ internal sealed class WriteAdmissionController(
     {
         if (waitedTime < DiskReclaimDelay && spaceMonitor.NeedsCheckpointForSpace(command.ReserveUse))
             return node.Status.StopReason is null;
-        bool isLowOnDiskSpace = command.ReserveUse == SpaceReserveUse.None && spaceMonitor.IsLeaderDiskLow;
+        bool isLowOnDiskSpace = command.ReserveUse == ReservedSpaceAccessReason.None && spaceMonitor.IsLeaderDiskLow;
         if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || node.Status.StopReason is not null
             || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {
@@ -98,7 +99,7 @@ internal sealed class WriteAdmissionController(
         }
         if (Math.Max(1, machine.Store.CompactedRevision) < revision || machine.Store.CompactionPending)
         {
-            _pendingCompactionSeenAt.Set(node.Time);
+            _pendingCompactionSeenAt.SetToNow(node.Time);
             return true;
         }
         // If the store has room, the leader is about to clear the alarm.

@@ -5,8 +5,8 @@ namespace RaftKv.Calls;
 /// <summary>The write session of this store instance. It assigns a separate slot to each write in flight.</summary>
 /// <param name="newRandomId">Generates a random session ID.</param>
 /// <remarks>
-/// Only one write of a session may create it (<see cref="SessionStamp.CreatesSession"/>). If a second one could, it would create the session again
-/// after an eviction, without its record of earlier writes, and a retry of one of those would be applied twice.
+/// Only one write of a session may create it (<see cref="WriteDeduplicationStamp.CreatesSession"/>). If a second one could, it would create the
+/// session again after an eviction, without its record of earlier writes, and a retry of one of those would be applied twice.
 /// </remarks>
 internal sealed class WriteSession(Func<long> newRandomId)
 {
@@ -16,9 +16,9 @@ internal sealed class WriteSession(Func<long> newRandomId)
     private readonly List<long> _sequenceBySlot = [];
     private readonly Stack<int> _freeSlots = new();
     private long _id = newRandomId() | 1;
-    private State _state;
+    private SessionCreationState _state;
 
-    private enum State : byte
+    private enum SessionCreationState : byte
     {
         Unused,
         Creating,
@@ -26,48 +26,48 @@ internal sealed class WriteSession(Func<long> newRandomId)
     }
 
     /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
-    public SessionStamp? AcquireSlot()
+    public WriteDeduplicationStamp? AcquireSlot()
     {
         lock (_lock)
         {
             if (!_freeSlots.TryPop(out int slot))
             {
-                if (_sequenceBySlot.Count == SessionStamp.SlotsMax)
+                if (_sequenceBySlot.Count == WriteDeduplicationStamp.InFlightWritesMax)
                     return null;
                 slot = _sequenceBySlot.Count;
                 _sequenceBySlot.Add(0);
             }
-            bool createsSession = _state == State.Unused;
+            bool createsSession = _state == SessionCreationState.Unused;
             if (createsSession)
-                _state = State.Creating;
-            return new SessionStamp(_id, slot, ++_sequenceBySlot[slot], createsSession);
+                _state = SessionCreationState.Creating;
+            return new WriteDeduplicationStamp(_id, slot, ++_sequenceBySlot[slot], createsSession);
         }
     }
 
     /// <summary>Frees a write's slot for reuse. This is safe while the write is in flight: it is never applied after the slot's next write.</summary>
     /// <param name="stamp">The write's stamp.</param>
     /// <param name="hasResult">Whether the state machine returned a result for the write.</param>
-    public void ReleaseSlot(in SessionStamp stamp, bool hasResult)
+    public void ReleaseSlot(in WriteDeduplicationStamp stamp, bool hasResult)
     {
         lock (_lock)
         {
             _freeSlots.Push(stamp.Slot);
             if (stamp.CreatesSession && stamp.SessionId == _id)
-                (_id, _state) = hasResult ? (_id, State.Created) : (newRandomId() | 1, State.Unused);
+                (_id, _state) = hasResult ? (_id, SessionCreationState.Created) : (newRandomId() | 1, SessionCreationState.Unused);
         }
     }
 
     /// <summary>Starts a new session after the state machine reported the given one as unknown. Does nothing if it was already replaced.</summary>
     /// <returns>False if the session is unknown only because the write that creates it is still in flight.</returns>
-    public bool Renew(long unknownSessionId)
+    public bool ReplaceUnknownSession(long unknownSessionId)
     {
         lock (_lock)
         {
             if (_id != unknownSessionId)
                 return true;
-            if (_state == State.Creating)
+            if (_state == SessionCreationState.Creating)
                 return false;
-            (_id, _state) = (newRandomId() | 1, State.Unused);
+            (_id, _state) = (newRandomId() | 1, SessionCreationState.Unused);
             return true;
         }
     }

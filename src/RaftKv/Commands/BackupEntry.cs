@@ -33,13 +33,13 @@ internal readonly struct BackupEntry
     public long TimeToLiveMillis { get; private init; }
 
     /// <summary>A lease's remaining time, in milliseconds.</summary>
-    public long RemainingMillis { get; private init; }
+    public long LeaseRemainingMillis { get; private init; }
 
     private long CreateRevision { get; init; }
 
     private long Version { get; init; }
 
-    public StoredVersion ToVersion() => new()
+    public StoredVersion ToStoredVersion() => new()
     {
         Key = Key.Span, Value = Value.Span, Revision = Revision, Order = SubRevision, CreateRevision = CreateRevision, Version = Version,
         Lease = LeaseId,
@@ -68,7 +68,7 @@ internal readonly struct BackupEntry
     private bool IsValid => Kind switch
     {
         BackupEntryKind.Version => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
-        BackupEntryKind.Lease => LeaseId != 0 && RemainingMillis > 0,
+        BackupEntryKind.Lease => LeaseId != 0 && LeaseRemainingMillis > 0,
         BackupEntryKind.Record => Key.Length is > 0 and <= RecordNameBytesMax,
         _ => Kind is BackupEntryKind.LeaseTableStart or BackupEntryKind.RecordTableStart or BackupEntryKind.End,
     };
@@ -96,6 +96,6 @@ internal readonly struct BackupEntry
     {
         (long id, long timeToLiveMillis) = (reader.ReadInt64(), reader.ReadVarint(long.MaxValue));
         long remainingMillis = reader.RemainingBytes > 0 ? reader.ReadVarint(timeToLiveMillis) : timeToLiveMillis;
-        return new() { Kind = BackupEntryKind.Lease, LeaseId = id, TimeToLiveMillis = timeToLiveMillis, RemainingMillis = remainingMillis };
+        return new() { Kind = BackupEntryKind.Lease, LeaseId = id, TimeToLiveMillis = timeToLiveMillis, LeaseRemainingMillis = remainingMillis };
     }
 }

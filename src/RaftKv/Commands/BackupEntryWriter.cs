@@ -15,7 +15,7 @@ internal sealed class BackupEntryWriter
 
     public void Clear() => _bytes.ResetWrittenCount();
 
-    public void WriteVersion(in StoredVersion version)
+    public void WriteKeyVersion(in StoredVersion version)
     {
         WriteFields(version);
         _fieldWriter.BeginWritePass();
@@ -67,7 +67,7 @@ internal sealed class BackupEntryWriter
 
     private void AppendEntry()
     {
-        ReadOnlySpan<byte> entry = _fieldWriter.Detach().Span;
+        ReadOnlySpan<byte> entry = _fieldWriter.DetachWrittenBytes().Span;
         BinaryPrimitives.WriteInt32LittleEndian(_bytes.GetSpan(BackupEntry.LengthPrefixBytes), entry.Length);
         _bytes.Advance(BackupEntry.LengthPrefixBytes);
         _bytes.Write(entry);

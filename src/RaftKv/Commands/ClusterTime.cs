@@ -17,7 +17,7 @@ internal readonly record struct ClusterTime(long UptimeMillis, long TotalMillis)
     public static ClusterTime Read(ref FieldReader reader) => new(reader.ReadVarint(MillisMax), reader.ReadVarint(MillisMax));
 
     /// <summary>The time on the scale that a lease uses.</summary>
-    public long MillisForLease(long leaseId) => TtlLeaseIdRange.Contains(leaseId) ? TotalMillis : UptimeMillis;
+    public long MillisOnClockOfLease(long leaseId) => TtlLeaseIdRange.Contains(leaseId) ? TotalMillis : UptimeMillis;
 
     public void Write(FieldWriter writer)
     {

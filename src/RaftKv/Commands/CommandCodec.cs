@@ -21,13 +21,13 @@ namespace RaftKv.Commands;
 internal static class CommandCodec
 {
     /// <summary>The maximum nesting depth of transactions. It is slightly more than the largest allowed operation limit permits.</summary>
-    public const int DepthMax = 256;
+    public const int TransactionDepthMax = 256;
 
     /// <summary>The maximum number of comparisons or operations in one list. It is far above every configurable limit.</summary>
     public const int ListLengthMax = 1 << 16;
 
     /// <summary>The maximum initial capacity of a decoded list, so that a forged count cannot cause a large allocation.</summary>
-    public const int InitialCapacityMax = 16;
+    public const int ListInitialCapacityMax = 16;
 
     private const byte PutTag = 1;
     private const byte DeleteTag = 2;
@@ -65,29 +65,30 @@ internal static class CommandCodec
         _ => MachineFormat.Eighth,
     };
 
-    /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, FieldWriter, in SessionStamp)"/>.</summary>
-    public static void Measure(StoreCommand command, FieldWriter writer, in SessionStamp stamp = default) => WriteCommand(writer, command, stamp);
+    /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, FieldWriter, in WriteDeduplicationStamp)"/>.</summary>
+    public static void MeasureEncodedSize(StoreCommand command, FieldWriter writer, in WriteDeduplicationStamp stamp = default) =>
+        WriteCommand(writer, command, stamp);
 
     /// <summary>Writes a command.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="measuredWriter">The writer that was passed to <see cref="Measure"/>.</param>
-    /// <param name="stamp">The session stamp that was passed to <see cref="Measure"/>.</param>
-    public static ReadOnlyMemory<byte> Write(StoreCommand command, FieldWriter measuredWriter, in SessionStamp stamp = default)
+    /// <param name="measuredWriter">The writer that was passed to <see cref="MeasureEncodedSize"/>.</param>
+    /// <param name="stamp">The session stamp that was passed to <see cref="MeasureEncodedSize"/>.</param>
+    public static ReadOnlyMemory<byte> Write(StoreCommand command, FieldWriter measuredWriter, in WriteDeduplicationStamp stamp = default)
     {
         measuredWriter.BeginWritePass();
         WriteCommand(measuredWriter, command, stamp);
-        return measuredWriter.Detach();
+        return measuredWriter.DetachWrittenBytes();
     }
 
-    public static ReadOnlyMemory<byte> Write(StoreCommand command, in SessionStamp stamp = default)
+    public static ReadOnlyMemory<byte> Write(StoreCommand command, in WriteDeduplicationStamp stamp = default)
     {
         FieldWriter writer = new();
-        Measure(command, writer, stamp);
+        MeasureEncodedSize(command, writer, stamp);
         return Write(command, writer, stamp);
     }
 
     /// <summary>Reads a command and ignores its session stamp.</summary>
-    /// <inheritdoc cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out SessionStamp)"/>
+    /// <inheritdoc cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out WriteDeduplicationStamp)"/>
     public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command) =>
         TryRead(source, format, out command, out _);
 
@@ -96,7 +97,7 @@ internal static class CommandCodec
     /// <param name="format">The machine format that is active at the command's log entry.</param>
     /// <param name="command">The command, or null if any part of it is invalid in that format.</param>
     /// <param name="stamp">The session stamp. Its session is 0 if the command has none.</param>
-    public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command, out SessionStamp stamp)
+    public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command, out WriteDeduplicationStamp stamp)
     {
         FieldReader reader = new(source);
         command = null;
@@ -110,10 +111,11 @@ internal static class CommandCodec
 
     /// <summary>
     /// Reads a plain put, the most common command, without allocating. A plain put has no lease, keeps nothing of the old pair and returns only its
-    /// revision. Returns false for other commands, which need <see cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out SessionStamp)"/>.
+    /// revision. Returns false for other commands, which need
+    /// <see cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out WriteDeduplicationStamp)"/>.
     /// </summary>
     public static bool TryReadPut(
-        ReadOnlyMemory<byte> source, int format, out SessionStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
+        ReadOnlyMemory<byte> source, int format, out WriteDeduplicationStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
     {
         FieldReader reader = new(source);
         (key, value) = (default, default);
@@ -124,18 +126,18 @@ internal static class CommandCodec
     }
 
     /// <summary>Whether the bytes begin with the tag of a command that may compact the history.</summary>
-    public static bool IsCompaction(ReadOnlyMemory<byte> source, int format)
+    public static bool MayCompactHistory(ReadOnlyMemory<byte> source, int format)
     {
         FieldReader reader = new(source);
         return ReadHeader(ref reader, format, out _) is CompactTag or EraseTag;
     }
 
     // Returns the command's tag, or the invalid tag 0 if the command's format is not active.
-    private static byte ReadHeader(ref FieldReader reader, int format, out SessionStamp stamp)
+    private static byte ReadHeader(ref FieldReader reader, int format, out WriteDeduplicationStamp stamp)
     {
         stamp = default;
-        reader.Format = reader.ReadByte();
-        if (reader.Format < MachineFormat.First || reader.Format > Math.Min(format, MachineFormat.Newest))
+        reader.FormatVersion = reader.ReadByte();
+        if (reader.FormatVersion < MachineFormat.First || reader.FormatVersion > Math.Min(format, MachineFormat.Newest))
             return 0;
         byte tag = ReadTag(ref reader);
         if (tag != SessionTag)
@@ -146,9 +148,10 @@ internal static class CommandCodec
 
     private static StoreCommand? ReadSpaceReserveCommand(ref FieldReader reader)
     {
-        SpaceReserveUse use = (SpaceReserveUse)reader.ReadByte();
+        ReservedSpaceAccessReason use = (ReservedSpaceAccessReason)reader.ReadByte();
         StoreCommand? command = ReadCommand(ref reader, ReadTag(ref reader));
-        if (use is not (SpaceReserveUse.CleanupStep or SpaceReserveUse.FreesSpace) || command is not (OperationCommand or GrantLeaseCommand))
+        if (use is not (ReservedSpaceAccessReason.CleanupStep or ReservedSpaceAccessReason.FreesSpace)
+            || command is not (OperationCommand or GrantLeaseCommand))
             return null;
         command.ReserveUse = use;
         return command;
@@ -159,10 +162,10 @@ internal static class CommandCodec
         CompactTag => new CompactCommand(reader.ReadInt64()),
         GrantLeaseTag => new GrantLeaseCommand(reader.ReadInt64(), reader.ReadVarint(long.MaxValue)),
         RevokeLeaseTag => new RevokeLeaseCommand(reader.ReadInt64()),
-        ChangeRecordsTag => new ChangeRecordsCommand(ReadChanges(ref reader)),
+        ChangeRecordsTag => new ChangeRecordsCommand(ReadRecordChanges(ref reader)),
         LeaseTimesTag => new RecordLeaseTimesCommand(reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader)),
         LeaseTimesWithClockTag => new RecordLeaseTimesCommand(
-            reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader), ClockReading.Read(ref reader)),
+            reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader), ClusterClockReading.Read(ref reader)),
         ChangeAlarmTag => ReadAlarm(ref reader),
         EraseTag => ReadErasure(ref reader),
         WriteBlobsTag => ReadBlobs(ref reader),
@@ -182,10 +185,10 @@ internal static class CommandCodec
     private static byte ReadTag(ref FieldReader reader)
     {
         byte tag = reader.ReadByte();
-        return MinFormatOf(tag) <= reader.Format ? tag : (byte)0;
+        return MinFormatOf(tag) <= reader.FormatVersion ? tag : (byte)0;
     }
 
-    private static void WriteHeader(FieldWriter writer, StoreCommand command, in SessionStamp stamp)
+    private static void WriteHeader(FieldWriter writer, StoreCommand command, in WriteDeduplicationStamp stamp)
     {
         writer.WriteByte(MachineFormat.First);
         if (stamp.SessionId != 0)
@@ -195,14 +198,14 @@ internal static class CommandCodec
             writer.WriteVarint((stamp.Slot * 2) + (stamp.CreatesSession ? 1 : 0));
             writer.WriteVarint(stamp.Sequence);
         }
-        if (command.ReserveUse != SpaceReserveUse.None)
+        if (command.ReserveUse != ReservedSpaceAccessReason.None)
         {
             WriteTag(writer, SpaceReserveTag);
             writer.WriteByte((byte)command.ReserveUse);
         }
     }
 
-    private static void WriteCommand(FieldWriter writer, StoreCommand command, in SessionStamp stamp)
+    private static void WriteCommand(FieldWriter writer, StoreCommand command, in WriteDeduplicationStamp stamp)
     {
         WriteHeader(writer, command, stamp);
         switch (command)
@@ -228,7 +231,7 @@ internal static class CommandCodec
                 break;
             case ChangeRecordsCommand change:
                 WriteTag(writer, ChangeRecordsTag);
-                WriteChanges(writer, change.Changes);
+                WriteRecordChanges(writer, change.Changes);
                 break;
             case RecordLeaseTimesCommand leaseTimes:
                 WriteTag(writer, leaseTimes.Clock is null ? LeaseTimesTag : LeaseTimesWithClockTag);
@@ -248,7 +251,7 @@ internal static class CommandCodec
                 break;
             case LoadBackupCommand load:
                 WriteTag(writer, LoadBackupTag);
-                writer.WriteBytes(load.Source.Span);
+                writer.WriteBytes(load.StreamId.Span);
                 writer.WriteVarint(load.Offset);
                 writer.WriteBytes(load.Piece.Span);
                 break;
@@ -271,11 +274,11 @@ internal static class CommandCodec
     private static WriteBlobsCommand ReadBlobs(ref FieldReader reader)
     {
         int count = reader.ReadCount(ListLengthMax);
-        List<BlobChange> blobs = new(Math.Min(count, InitialCapacityMax));
+        List<BlobChange> blobs = new(Math.Min(count, ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
-            if (name.Length > BlobNames.BytesMax)
+            if (name.Length > BlobNames.NameBytesMax)
                 reader.MarkFailed();
             bool isDeletion = reader.ReadFlag();
             blobs.Add(new BlobChange(name, reader.ReadBytes(), isDeletion));
@@ -363,7 +366,7 @@ internal static class CommandCodec
                 return new RangeOperation(range, new RangeOptions { Limit = limit, Revision = reader.ReadInt64(), KeysOnly = keysOnly });
             case ExtendedRangeTag:
                 return ReadExtendedRange(ref reader);
-            case TransactionTag when depth < DepthMax:
+            case TransactionTag when depth < TransactionDepthMax:
                 return new TransactionOperation(ReadTransaction(ref reader, depth + 1));
             default:
                 reader.MarkFailed();
@@ -371,20 +374,20 @@ internal static class CommandCodec
         }
     }
 
-    private static SessionStamp ReadStamp(ref FieldReader reader)
+    private static WriteDeduplicationStamp ReadStamp(ref FieldReader reader)
     {
         long sessionId = reader.ReadInt64();
-        int slotAndFlag = (int)reader.ReadVarint((2 * SessionStamp.SlotsMax) - 1);
+        int slotAndFlag = (int)reader.ReadVarint((2 * WriteDeduplicationStamp.InFlightWritesMax) - 1);
         long sequence = reader.ReadVarint(long.MaxValue);
         if (sessionId == 0 || sequence == 0)
             reader.MarkFailed();
-        return new SessionStamp(sessionId, slotAndFlag / 2, sequence, slotAndFlag % 2 == 1);
+        return new WriteDeduplicationStamp(sessionId, slotAndFlag / 2, sequence, slotAndFlag % 2 == 1);
     }
 
     private static void WritePut(FieldWriter writer, PutOperation put)
     {
-        WriteTag(writer, put.IsPlain ? PutTag : ExtendedPutTag);
-        if (put.IsPlain)
+        WriteTag(writer, put.HasNoLeaseOrKeepOptions ? PutTag : ExtendedPutTag);
+        if (put.HasNoLeaseOrKeepOptions)
         {
             writer.WriteFlag(put.ReturnPrevious);
         }
@@ -416,13 +419,13 @@ internal static class CommandCodec
     private static void WriteRangeOperation(FieldWriter writer, RangeOperation range)
     {
         RangeOptions options = range.Options;
-        WriteTag(writer, options.FitsFirstFormat ? RangeTag : ExtendedRangeTag);
+        WriteTag(writer, options.FitsFirstMachineFormat ? RangeTag : ExtendedRangeTag);
         int flags = (options.KeysOnly ? 1 : 0) | (options.CountOnly ? CountOnlyFlag : 0) | (options.Descending ? DescendingFlag : 0);
         writer.WriteByte((byte)flags);
         WriteRange(writer, range.Keys);
         writer.WriteVarint(options.Limit);
         writer.WriteInt64(options.Revision);
-        if (options.FitsFirstFormat)
+        if (options.FitsFirstMachineFormat)
             return;
         writer.WriteByte((byte)options.SortBy);
         writer.WriteVarint(options.ModRevisionMin);
@@ -454,7 +457,7 @@ internal static class CommandCodec
     }
 
     // The expected version is encoded plus one, so that 0 can mean any version.
-    private static void WriteChanges(FieldWriter writer, IReadOnlyList<RecordChange> changes)
+    private static void WriteRecordChanges(FieldWriter writer, IReadOnlyList<RecordChange> changes)
     {
         writer.WriteVarint(changes.Count);
         foreach (RecordChange change in changes)
@@ -466,10 +469,10 @@ internal static class CommandCodec
         }
     }
 
-    private static List<RecordChange> ReadChanges(ref FieldReader reader)
+    private static List<RecordChange> ReadRecordChanges(ref FieldReader reader)
     {
         int count = reader.ReadCount(ListLengthMax);
-        List<RecordChange> changes = new(Math.Min(count, InitialCapacityMax));
+        List<RecordChange> changes = new(Math.Min(count, ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
@@ -501,7 +504,7 @@ internal static class CommandCodec
     public static List<LeaseRemainingTime> ReadLeaseTimes(ref FieldReader reader, long remainingMillisMax = long.MaxValue)
     {
         int count = reader.ReadCount(ListLengthMax);
-        List<LeaseRemainingTime> leaseTimes = new(Math.Min(count, InitialCapacityMax));
+        List<LeaseRemainingTime> leaseTimes = new(Math.Min(count, ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
             leaseTimes.Add(new LeaseRemainingTime(reader.ReadInt64(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(remainingMillisMax)));
         return leaseTimes;
@@ -526,7 +529,7 @@ internal static class CommandCodec
     private static Transaction ReadTransaction(ref FieldReader reader, int depth)
     {
         int count = reader.ReadCount(ListLengthMax);
-        List<Compare> compares = new(Math.Min(count, InitialCapacityMax));
+        List<Compare> compares = new(Math.Min(count, ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
             compares.Add(ReadCompare(ref reader));
         IReadOnlyList<Operation> successBranch = ReadBranch(ref reader, depth);
@@ -539,7 +542,7 @@ internal static class CommandCodec
         int count = reader.ReadCount(ListLengthMax);
         if (count == 0)
             return Array.Empty<Operation>();
-        List<Operation> operations = new(Math.Min(count, InitialCapacityMax));
+        List<Operation> operations = new(Math.Min(count, ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             if (ReadOperation(ref reader, ReadTag(ref reader), depth) is { } operation)
@@ -565,7 +568,7 @@ internal static class CommandCodec
     {
         CompareTarget target = (CompareTarget)reader.ReadByte();
         CompareRelation relation = (CompareRelation)reader.ReadByte();
-        CompareTarget targetMax = reader.Format < MachineFormat.Second ? CompareTarget.Value : CompareTarget.Lease;
+        CompareTarget targetMax = reader.FormatVersion < MachineFormat.Second ? CompareTarget.Value : CompareTarget.Lease;
         if (target < CompareTarget.Version || target > targetMax || relation is < CompareRelation.Equal or > CompareRelation.Less)
             reader.MarkFailed();
         KeyRange range = ReadRange(ref reader);

@@ -15,7 +15,7 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
     public bool HasFailed { get; private set; }
 
     /// <summary>The source's format. The decoder sets it for its own use.</summary>
-    public int Format { get; set; }
+    public int FormatVersion { get; set; }
 
     public readonly int RemainingBytes => HasFailed ? 0 : _source.Length - _position;
 

@@ -20,13 +20,13 @@ internal sealed class FieldWriter
     private bool _isBufferShared;
 
     /// <summary>Runs both passes, and returns the bytes.</summary>
-    public static ReadOnlyMemory<byte> Write(Action<FieldWriter> writeFields)
+    public static ReadOnlyMemory<byte> MeasureAndWrite(Action<FieldWriter> writeFields)
     {
         FieldWriter writer = new();
         writeFields(writer);
         writer.BeginWritePass();
         writeFields(writer);
-        return writer.Detach();
+        return writer.DetachWrittenBytes();
     }
 
     /// <summary>The number of bytes measured or written so far.</summary>
@@ -75,7 +75,7 @@ internal sealed class FieldWriter
     public void WriteVarint(long value)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(value);
-        Length += _buffer is null ? Varints.Length((ulong)value) : Varints.Write(_buffer.AsSpan(_startOffset + (int)Length), (ulong)value);
+        Length += _buffer is null ? Varints.EncodedLength((ulong)value) : Varints.Write(_buffer.AsSpan(_startOffset + (int)Length), (ulong)value);
     }
 
     /// <summary>Writes a number in eight bytes.</summary>
@@ -103,7 +103,7 @@ internal sealed class FieldWriter
     }
 
     /// <summary>Returns the written bytes. Call <see cref="Reset"/> before using the writer again.</summary>
-    public ReadOnlyMemory<byte> Detach()
+    public ReadOnlyMemory<byte> DetachWrittenBytes()
     {
         Invariant.Check(_buffer is not null && Length == _measuredLength);
         return _buffer.AsMemory(_startOffset, (int)Length);

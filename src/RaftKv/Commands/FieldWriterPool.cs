@@ -7,7 +7,7 @@ internal sealed class FieldWriterPool
     private const int WritersMax = 1024;
 
     // For larger commands, the allocation is cheap compared with the write.
-    private const int PooledBytesMax = 4096;
+    private const int PooledBufferBytesMax = 4096;
 
     private readonly Lock _lock = new();
     private readonly Stack<FieldWriter> _writers = new();
@@ -22,7 +22,7 @@ internal sealed class FieldWriterPool
     /// <summary>Returns a writer whose bytes are no longer in use.</summary>
     public void Return(FieldWriter writer)
     {
-        if (writer.Length > PooledBytesMax)
+        if (writer.Length > PooledBufferBytesMax)
             return;
         writer.Reset();
         lock (_lock)

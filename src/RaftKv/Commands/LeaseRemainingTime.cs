@@ -7,7 +7,7 @@ namespace RaftKv.Commands;
 internal readonly record struct LeaseRemainingTime(long LeaseId, long GrantIndex, long RemainingMillis)
 {
     /// <summary>The maximum size of a reading in a command.</summary>
-    public const int BytesMax = 26;
+    public const int EncodedBytesMax = 26;
 
     /// <summary>
     /// Marks a lease that has no logged deadline. The leader may renew it without a log entry, so the next leader must give it its full time to live.

@@ -42,7 +42,7 @@ internal static class MachineFormat
     /// The format of the store's file while a machine format is active. Every build that supports the machine format can read it, so a snapshot can
     /// be sent to any member.
     /// </summary>
-    public static int StoreFormat(int format) => format switch
+    public static int StoreFileFormatFor(int format) => format switch
     {
         First => 2,
         Second => 3,

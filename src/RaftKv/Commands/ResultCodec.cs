@@ -22,16 +22,16 @@ internal static class ResultCodec
         WriteResult(writer, result);
         writer.BeginWritePass();
         WriteResult(writer, result);
-        return writer.Detach();
+        return writer.DetachWrittenBytes();
     }
 
     /// <summary>Like <see cref="Write(in StoreResult)"/>, but small results share an array.</summary>
-    public static ReadOnlyMemory<byte> Write(in StoreResult result, ResponseAllocator allocator)
+    public static ReadOnlyMemory<byte> Write(in StoreResult result, SmallResponseBufferAllocator allocator)
     {
         FieldWriter writer = allocator.Writer;
         writer.Reset();
         WriteResult(writer, result);
-        if (writer.Length > ResponseAllocator.ResponseBytesMax)
+        if (writer.Length > SmallResponseBufferAllocator.SmallResponseBytesMax)
             return Write(result);
         allocator.BeginResponse(writer);
         WriteResult(writer, result);
@@ -140,7 +140,7 @@ internal static class ResultCodec
                 long count = reader.ReadVarint(long.MaxValue);
                 bool hasMore = reader.ReadFlag();
                 return new RangeResult { Revision = revision, Count = count, More = hasMore, Items = ReadPairs(ref reader, int.MaxValue) };
-            case TransactionTag when depth < CommandCodec.DepthMax:
+            case TransactionTag when depth < CommandCodec.TransactionDepthMax:
                 bool succeeded = reader.ReadFlag();
                 return new TransactionResult { Revision = revision, Succeeded = succeeded, Results = ReadResults(ref reader, depth + 1) };
             default:
@@ -152,7 +152,7 @@ internal static class ResultCodec
     private static List<OperationResult> ReadResults(ref FieldReader reader, int depth)
     {
         int count = reader.ReadCount(CommandCodec.ListLengthMax);
-        List<OperationResult> results = new(Math.Min(count, CommandCodec.InitialCapacityMax));
+        List<OperationResult> results = new(Math.Min(count, CommandCodec.ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             if (ReadOperation(ref reader, reader.ReadByte(), depth) is { } result)
@@ -181,7 +181,7 @@ internal static class ResultCodec
     private static List<KeyValue> ReadPairs(ref FieldReader reader, int countMax)
     {
         int count = reader.ReadCount(countMax);
-        List<KeyValue> pairs = new(Math.Min(count, CommandCodec.InitialCapacityMax));
+        List<KeyValue> pairs = new(Math.Min(count, CommandCodec.ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
             pairs.Add(ReadPair(ref reader));
         return pairs;

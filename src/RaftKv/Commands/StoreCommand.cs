@@ -13,10 +13,10 @@ internal abstract class StoreCommand
     }
 
     /// <summary>Whether the command can permanently grow the store. Such commands are rejected while an alarm is active.</summary>
-    public virtual bool GrowsStore => false;
+    public virtual bool CanGrowStore => false;
 
     /// <summary>Whether the command may use the reserve, and so passes the alarm <see cref="AlarmKind.NoSpace"/>.</summary>
-    public SpaceReserveUse ReserveUse { get; set; }
+    public ReservedSpaceAccessReason ReserveUse { get; set; }
 
     /// <summary>Called when the command has its response and the sender no longer uses it.</summary>
     public virtual void OnCompleted()
@@ -30,20 +30,20 @@ internal sealed class PutCommand : StoreCommand
 {
     public PutOperation Operation { get; } = new(default, default, PutOptions.Default);
 
-    public override bool GrowsStore => true;
+    public override bool CanGrowStore => true;
 
     public static PutCommand Rent(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
     {
-        PutCommand command = SharedPool<PutCommand>.Rent();
-        command.Operation.Set(key, value, options ?? PutOptions.Default);
+        PutCommand command = SharedObjectPool<PutCommand>.Rent();
+        command.Operation.ResetForReuse(key, value, options ?? PutOptions.Default);
         return command;
     }
 
     public override void OnCompleted()
     {
-        Operation.Set(default, default, PutOptions.Default);
-        ReserveUse = SpaceReserveUse.None;
-        SharedPool<PutCommand>.Return(this);
+        Operation.ResetForReuse(default, default, PutOptions.Default);
+        ReserveUse = ReservedSpaceAccessReason.None;
+        SharedObjectPool<PutCommand>.Return(this);
     }
 }
 
@@ -52,7 +52,7 @@ internal sealed class OperationCommand(Operation operation) : StoreCommand
 {
     public Operation Operation => operation;
 
-    public override bool GrowsStore => operation.HasPut;
+    public override bool CanGrowStore => operation.HasPut;
 }
 
 /// <summary>Removes the history before a revision.</summary>
@@ -86,7 +86,7 @@ internal sealed class GrantLeaseCommand(long leaseId, long timeToLiveMillis) : S
 
     public long TimeToLiveMillis => timeToLiveMillis;
 
-    public override bool GrowsStore => true;
+    public override bool CanGrowStore => true;
 }
 
 /// <summary>Revokes a lease, and deletes its keys.</summary>
@@ -99,9 +99,10 @@ internal sealed class RevokeLeaseCommand(long leaseId) : StoreCommand
 /// Replicates the remaining times of some leases and, from format 6 on, the cluster's clock. It takes effect only in the term in which the leader
 /// measured them, because another leader may have renewed the leases since.
 /// </summary>
-internal sealed class RecordLeaseTimesCommand(long term, IReadOnlyList<LeaseRemainingTime> leaseTimes, ClockReading? clock = null) : StoreCommand
+internal sealed class RecordLeaseTimesCommand(long term, IReadOnlyList<LeaseRemainingTime> leaseTimes, ClusterClockReading? clock = null)
+    : StoreCommand
 {
-    public ClockReading? Clock => clock;
+    public ClusterClockReading? Clock => clock;
 
     public long Term => term;
 
@@ -132,12 +133,12 @@ internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool clearsAlarm) : S
 }
 
 /// <summary>Adds a piece of a backup to a store that has never held a key.</summary>
-/// <param name="source">Identifies the backup. It is the same in all pieces.</param>
+/// <param name="streamId">Identifies the backup. It is the same in all pieces.</param>
 /// <param name="offset">The piece's offset in the stream.</param>
 /// <param name="piece">The next bytes of a stream of <see cref="BackupEntry"/> values. A piece may end inside an entry.</param>
-internal sealed class LoadBackupCommand(ReadOnlyMemory<byte> source, long offset, ReadOnlyMemory<byte> piece) : StoreCommand
+internal sealed class LoadBackupCommand(ReadOnlyMemory<byte> streamId, long offset, ReadOnlyMemory<byte> piece) : StoreCommand
 {
-    public ReadOnlyMemory<byte> Source => source;
+    public ReadOnlyMemory<byte> StreamId => streamId;
 
     public long Offset => offset;
 

@@ -85,7 +85,7 @@ internal readonly struct StoreResult
     public WriteEffect Effect => (WriteEffect)NumericResult;
 
     /// <summary>
-    /// Whether the response is too large for a session to keep (<see cref="Machine.SessionSlot.ResponseBytesMax"/>). It is not encoded.
+    /// Whether the response is too large for a session to keep (<see cref="Machine.SessionSlot.CachedResponseBytesMax"/>). It is not encoded.
     /// </summary>
     public bool IsTooLargeForSession { get; init; }
 

@@ -7,12 +7,12 @@ namespace RaftKv.Commands;
 internal static class TtlLeaseIdRange
 {
     /// <summary>The start of the range: "TTL" in ASCII, followed by zeros. It is never generated.</summary>
-    public const long FirstId = 0x54544CL << (8 * (sizeof(long) - PrefixBytes));
+    public const long FirstId = 0x54544CL << (8 * (sizeof(long) - SharedIdPrefixBytes));
 
     /// <summary>How many leading bytes all IDs of the range share.</summary>
-    public const int PrefixBytes = 3;
+    public const int SharedIdPrefixBytes = 3;
 
-    private const long SuffixMask = (1L << (8 * (sizeof(long) - PrefixBytes))) - 1;
+    private const long SuffixMask = (1L << (8 * (sizeof(long) - SharedIdPrefixBytes))) - 1;
 
     public static bool Contains(long id) => (id & ~SuffixMask) == FirstId;
 

@@ -8,24 +8,24 @@ public static class CoordinationExtensions
     extension(IKeyValueStore store)
     {
         /// <summary>Distributed locks, exclusive or shared.</summary>
-        public Locks Locks => CoordinationServices.Of(store).Locks;
+        public Locks Locks => CoordinationServices.GetOrCreateFor(store).Locks;
 
         /// <summary>Distributed semaphores, which limit the number of concurrent holders.</summary>
-        public Semaphores Semaphores => CoordinationServices.Of(store).Semaphores;
+        public Semaphores Semaphores => CoordinationServices.GetOrCreateFor(store).Semaphores;
 
         /// <summary>Leader election: one instance is the leader, and the others are on standby.</summary>
-        public Elections Elections => CoordinationServices.Of(store).Elections;
+        public Elections Elections => CoordinationServices.GetOrCreateFor(store).Elections;
 
         /// <summary>Barriers, at which participants wait until all have arrived.</summary>
-        public Barriers Barriers => CoordinationServices.Of(store).Barriers;
+        public Barriers Barriers => CoordinationServices.GetOrCreateFor(store).Barriers;
 
         /// <summary>Atomic counters.</summary>
-        public Counters Counters => CoordinationServices.Of(store).Counters;
+        public Counters Counters => CoordinationServices.GetOrCreateFor(store).Counters;
 
         /// <summary>Work queues with at-least-once delivery.</summary>
-        public Queues Queues => CoordinationServices.Of(store).Queues;
+        public Queues Queues => CoordinationServices.GetOrCreateFor(store).Queues;
 
         /// <summary>A registry of the live instances of services.</summary>
-        public Services Services => CoordinationServices.Of(store).Services;
+        public Services Services => CoordinationServices.GetOrCreateFor(store).Services;
     }
 }

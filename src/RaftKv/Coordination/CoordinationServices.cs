@@ -12,8 +12,8 @@ internal sealed class CoordinationServices
 
     public CoordinationServices(IKeyValueStore store, TimeProvider timeProvider)
     {
-        LeasePool leasePool = new(store, timeProvider, StoreEnvironment.CustomLeaseClockOf(store));
-        (_leasePool, _embeddedStore) = (leasePool, StoreEnvironment.EmbeddedStoreOf(store));
+        LeasePool leasePool = new(store, timeProvider, UnderlyingStoreAccessor.CustomLeaseClockOf(store));
+        (_leasePool, _embeddedStore) = (leasePool, UnderlyingStoreAccessor.EmbeddedStoreOf(store));
         LocalWaiterRegistry localWaiters = new();
         WaiterConcurrencyLimiter waiterLimiter = new(store);
         RestoredLeaseVerifier restoredLeaseVerifier = new(store, timeProvider);
@@ -29,7 +29,7 @@ internal sealed class CoordinationServices
         TransactionRunner = new OptimisticTransactionRunner(store, timeProvider, keyLocks, backoff);
         UpdatePipeline = new UpdatePipeline(store, timeProvider, keyLocks, backoff);
 
-        WaitQueue CreateWaitQueue(string name) => new(store, leasePool, localWaiters, waiterLimiter, name);
+        DistributedWaitQueue CreateWaitQueue(string name) => new(store, leasePool, localWaiters, waiterLimiter, name);
     }
 
     public Locks Locks { get; }
@@ -51,18 +51,18 @@ internal sealed class CoordinationServices
     public UpdatePipeline UpdatePipeline { get; }
 
     /// <summary>Returns the store's coordinator, which lives as long as the store.</summary>
-    public static CoordinationServices Of(IKeyValueStore store)
+    public static CoordinationServices GetOrCreateFor(IKeyValueStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
         CoordinationServices services = Instances.GetValue(
-            store, static added => new CoordinationServices(added, StoreEnvironment.TimeProviderOf(added)));
+            store, static added => new CoordinationServices(added, UnderlyingStoreAccessor.TimeProviderOf(added)));
         if (services._embeddedStore is { GetHeldLeaseIds: null } member)
-            member.GetHeldLeaseIds = HeldLeasesOf(member);
+            member.GetHeldLeaseIds = CreateHeldLeaseLister(member);
         return services;
     }
 
     // Lists the leases of all of a member's coordinators. There is one for the member itself, and one for each of its decorators.
-    private static Func<int, long[]> HeldLeasesOf(KeyValueStore member) => countMax =>
+    private static Func<int, long[]> CreateHeldLeaseLister(KeyValueStore member) => countMax =>
         [.. Instances.Where(pair => pair.Value._embeddedStore == member).SelectMany(
             pair => pair.Value._leasePool.ListHeldLeaseIds(countMax)).Take(countMax)];
 }

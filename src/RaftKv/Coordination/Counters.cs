@@ -14,7 +14,7 @@ public sealed class Counters
     private readonly Lock _lock = new();
 
     // For each counter with a write in flight, the additions for the next write.
-    private readonly Dictionary<string, Batch> _pendingBatches = [];
+    private readonly Dictionary<string, AdditionBatch> _pendingBatches = [];
 
     internal Counters(IKeyValueStore store, TimeProvider timeProvider, ContentionBackoff backoff) =>
         (_store, _timeProvider, _backoff) = (store, timeProvider, backoff);
@@ -31,13 +31,13 @@ public sealed class Counters
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         cancellationToken.ThrowIfCancellationRequested();
-        Batch batch;
+        AdditionBatch batch;
         int index;
         bool isFirstInBatch;
         lock (_lock)
         {
-            isFirstInBatch = !_pendingBatches.TryGetValue(name, out Batch? pendingBatch);
-            _pendingBatches[name] = batch = pendingBatch ?? new Batch();
+            isFirstInBatch = !_pendingBatches.TryGetValue(name, out AdditionBatch? pendingBatch);
+            _pendingBatches[name] = batch = pendingBatch ?? new AdditionBatch();
             index = batch.Amounts.Count;
             batch.Amounts.Add(amount);
         }
@@ -65,7 +65,7 @@ public sealed class Counters
     {
         while (true)
         {
-            Batch batch;
+            AdditionBatch batch;
             lock (_lock)
             {
                 batch = _pendingBatches[name];
@@ -74,16 +74,16 @@ public sealed class Counters
                     _pendingBatches.Remove(name);
                     return;
                 }
-                _pendingBatches[name] = new Batch();
+                _pendingBatches[name] = new AdditionBatch();
             }
             try
             {
                 long?[] values = await CommitAdditionsAsync(name, batch.Amounts).InPlace();
-                InlineCompletion.Complete(_store, () => batch.Completion.SetResult(values));
+                InlineCompletionRunner.RunAsLibraryThread(_store, () => batch.Completion.SetResult(values));
             }
             catch (Exception error)
             {
-                InlineCompletion.Complete(_store, () => batch.Completion.SetException(error));
+                InlineCompletionRunner.RunAsLibraryThread(_store, () => batch.Completion.SetException(error));
             }
         }
     }
@@ -92,7 +92,7 @@ public sealed class Counters
     private async ValueTask<long?[]> CommitAdditionsAsync(string name, List<long> amounts)
     {
         KeyRange key = KeyRange.Single(name);
-        await _backoff.WaitAsync(name, CancellationToken.None).InPlace();
+        await _backoff.YieldToOtherWritersAsync(name, CancellationToken.None).InPlace();
         long startTimestamp = _timeProvider.GetTimestamp();
         KeyValue? currentPair = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
         while (true)
@@ -119,7 +119,7 @@ public sealed class Counters
         }
     }
 
-    private sealed class Batch
+    private sealed class AdditionBatch
     {
         public List<long> Amounts { get; } = [];
 

@@ -10,26 +10,26 @@ namespace RaftKv.Coordination;
 /// </remarks>
 public abstract class Hold : IAsyncDisposable
 {
-    private readonly WaitEntry _entry;
+    private readonly WaitQueueEntry _entry;
 
-    private protected Hold(WaitEntry entry)
+    private protected Hold(WaitQueueEntry entry)
     {
         _entry = entry;
-        entry.StartMonitoring();
+        entry.StartKeyLossMonitor();
     }
 
     /// <summary>
     /// A number that increases with each new holder: the store revision at which this holder asked for the hold. Another system can keep out former
     /// holders by rejecting tokens lower than the highest it has seen.
     /// </summary>
-    public long FencingToken => _entry.Revision;
+    public long FencingToken => _entry.CreateRevision;
 
     /// <summary>Canceled when the hold is released or can no longer be relied on. This happens before the lease can expire.</summary>
     /// <remarks>
     /// Callbacks registered on the token run on the thread pool. If someone deletes the holder's key or revokes its lease, the next waiter acquires
     /// the hold immediately, and the token is canceled shortly afterward.
     /// </remarks>
-    public CancellationToken Lost => _entry.Lease.LostToken;
+    public CancellationToken Lost => _entry.Lease.HolderLostToken;
 
     /// <summary>
     /// Whether the hold is still valid. This checks the clock, so it is accurate after a process pause, when <see cref="Lost"/> may lag.
@@ -39,7 +39,7 @@ public abstract class Hold : IAsyncDisposable
     /// <summary>A transaction condition that fails once another caller can acquire the hold. Use it only with the same store.</summary>
     public Compare Guard => _entry.CreateRevisionGuard;
 
-    internal WaitEntry WaitEntry => _entry;
+    internal WaitQueueEntry WaitEntry => _entry;
 
     /// <summary>Runs a transaction on the same store, provided that the hold is still valid. The check and the transaction are atomic.</summary>
     /// <param name="transaction">The transaction. It may have its own conditions.</param>
@@ -52,7 +52,7 @@ public abstract class Hold : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(transaction);
         TransactionResult guardedResult = await _entry.Store.TransactAsync(
-            Transaction.When(Guard, _entry.LeaseGuard).Then(Operation.Nested(transaction)), cancellationToken).InPlace();
+            Transaction.When(Guard, _entry.KeyHasLeaseCondition).Then(Operation.Nested(transaction)), cancellationToken).InPlace();
         if (guardedResult.Succeeded)
             return (TransactionResult)guardedResult.Results[0];
         _entry.MarkLost();

@@ -26,7 +26,7 @@ public static class OptimisticExtensions
         this IKeyValueStore store, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(function);
-        return CoordinationServices.Of(store).TransactionRunner.RunAsync(function, cancellationToken);
+        return CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(function, cancellationToken);
     }
 
     /// <inheritdoc cref="TransactAsync{T}"/>
@@ -60,7 +60,7 @@ public static class OptimisticExtensions
         this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        return RunAsync(CoordinationServices.Of(store).UpdatePipeline);
+        return RunAsync(CoordinationServices.GetOrCreateFor(store).UpdatePipeline);
 
         async ValueTask<T?> RunAsync(UpdatePipeline pipeline)
         {

@@ -22,7 +22,7 @@ public static class ViewExtensions
             KeyRange.Prefix(prefix),
             (previous, changes, revision) =>
                 PrefixSnapshot<T>.Apply(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
-            StoreEnvironment.TimeProviderOf(store),
+            UnderlyingStoreAccessor.TimeProviderOf(store),
             nameof(PrefixView<>));
         await rangeCache.StartAsync(cancellationToken).InPlace();
         return new PrefixView<T>(rangeCache);

@@ -27,15 +27,15 @@ internal sealed class WatchedRangeCache<TCopy>(
     private TaskCompletionSource _changedSignal = NewSignal();
     private TCopy? _current;
     private long _revision;
-    private Exception? _endReason;
+    private Exception? _watchEndReason;
     private Exception? _failure;
 
     public TCopy Current => Volatile.Read(ref _current)!;
 
     /// <summary>The reason why the updates have ended, or null while they continue.</summary>
-    public Exception? EndReason => Volatile.Read(ref _endReason);
+    public Exception? WatchEndReason => Volatile.Read(ref _watchEndReason);
 
-    /// <summary>Like <see cref="EndReason"/>, but null if the owner stopped the updates.</summary>
+    /// <summary>Like <see cref="WatchEndReason"/>, but null if the owner stopped the updates.</summary>
     public Exception? Failure => Volatile.Read(ref _failure);
 
     /// <summary>Completes when the updates have ended.</summary>
@@ -49,7 +49,7 @@ internal sealed class WatchedRangeCache<TCopy>(
     }
 
     /// <summary>Yields the current copy, and then each newer one. Changes in quick succession may be combined.</summary>
-    public async IAsyncEnumerable<TCopy> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
+    public async IAsyncEnumerable<TCopy> StreamSnapshotsAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         TCopy? lastYieldedCopy = null;
         while (true)
@@ -57,7 +57,7 @@ internal sealed class WatchedRangeCache<TCopy>(
             Task changedTask = Volatile.Read(ref _changedSignal).Task;
             if (Current is var currentCopy && currentCopy != lastYieldedCopy)
                 yield return lastYieldedCopy = currentCopy;
-            else if (EndReason is { } reason)
+            else if (WatchEndReason is { } reason)
                 throw reason;
             else
                 await changedTask.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -118,7 +118,7 @@ internal sealed class WatchedRangeCache<TCopy>(
             catch (Exception reason)
             {
                 Volatile.Write(ref _failure, _stopping.IsCancellationRequested ? null : reason);
-                Volatile.Write(ref _endReason, _failure ?? new ObjectDisposedException(ownerName));
+                Volatile.Write(ref _watchEndReason, _failure ?? new ObjectDisposedException(ownerName));
                 SignalChanged();
                 return;
             }

@@ -11,17 +11,17 @@ internal static class ClusterDiagnoser
     /// <param name="earlierFacts">A sample that is at least <see cref="LagSampleInterval"/> older. If it is null, the lag check is skipped.</param>
     public static IReadOnlyList<Finding> Evaluate(ClusterFacts facts, ClusterFacts? earlierFacts) =>
     [
-        .. AvailabilityChecks.Run(facts, earlierFacts).Concat(StorageChecks.Run(facts)).Concat(MaintenanceChecks.Run(facts))
+        .. AvailabilityChecks.Run(facts, earlierFacts).Concat(StorageChecks.Run(facts)).Concat(CertificateAndBackupChecks.Run(facts))
             .Concat(ReplicatedObjectChecks.Run(facts)).Concat(ZoneChecks.Run(facts)).OrderBy(static finding => !finding.IsCritical),
     ];
 
     /// <summary>Whether the absence of findings proves that the cluster is healthy. If not, the caller needs another sample.</summary>
     /// <remarks>Under load, some member always lags slightly. Only an earlier sample shows whether the lag persists.</remarks>
-    public static bool IsConclusive(ClusterFacts facts, ClusterFacts? earlierFacts) =>
-        facts.FindLeader() is not null && facts.Members.All(member => facts.FactsOf(member.Id) is not null) && !HasReducedTolerance(facts)
+    public static bool CanConfirmHealthy(ClusterFacts facts, ClusterFacts? earlierFacts) =>
+        facts.FindLeader() is not null && facts.Members.All(member => facts.FactsOf(member.Id) is not null) && !HasReducedFaultTolerance(facts)
         && (earlierFacts?.FindLeader() is not null || facts.Members.All(member => AvailabilityChecks.EntriesBehind(facts, facts, member.Id) == 0));
 
     // The leader updates the fault tolerance once per tick, so the value may not yet include a member that has just caught up.
-    private static bool HasReducedTolerance(ClusterFacts facts) =>
+    private static bool HasReducedFaultTolerance(ClusterFacts facts) =>
         facts.FindHealth()?.FailuresTolerated < (facts.Members.Count(static member => member.Votes) - 1) / 2;
 }

@@ -10,16 +10,16 @@ namespace RaftKv.Diagnostics;
 internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, MemberFacts? Facts)
 {
     // The first byte. Lease datagrams begin with 1, and releases that know only those drop all other datagrams.
-    private const byte Marker = 2;
+    private const byte DatagramKind = 2;
     private const int HeaderBytes = 17;
 
-    public static bool HasMarker(ReadOnlySpan<byte> datagram) => datagram is [Marker, ..];
+    public static bool IsDiagnosticsDatagram(ReadOnlySpan<byte> datagram) => datagram is [DatagramKind, ..];
 
     public byte[] Encode()
     {
         byte[] body = Facts is null ? [] : JsonSerializer.SerializeToUtf8Bytes(Facts, DiagnosticsJsonContext.Default.MemberFacts);
         byte[] bytes = new byte[HeaderBytes + body.Length];
-        bytes[0] = Marker;
+        bytes[0] = DatagramKind;
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), RequestId);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(9), HashRevision);
         body.CopyTo(bytes, HeaderBytes);
@@ -29,7 +29,7 @@ internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, Me
     /// <summary>Returns null if the bytes are not a valid message.</summary>
     public static DiagnosticsDatagram? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < HeaderBytes || !HasMarker(bytes))
+        if (bytes.Length < HeaderBytes || !IsDiagnosticsDatagram(bytes))
             return null;
         DiagnosticsDatagram request = new(
             BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[9..]), null);

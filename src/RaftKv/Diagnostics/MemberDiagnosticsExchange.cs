@@ -18,7 +18,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
 
-    private readonly ConcurrentDictionary<long, QueryRound> _rounds = new();
+    private readonly ConcurrentDictionary<long, PendingQuery> _pendingQueries = new();
     private readonly Lock _lock = new();
     private readonly HashSet<(NodeId Requester, long Number)> _requestsInFlight = [];
     private bool _isHashing;
@@ -34,7 +34,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
         CancellationToken cancellationToken)
     {
         DiagnosticsDatagram request = new(node.DrawNumber(), hashRevision, null);
-        QueryRound round = _rounds[request.RequestId] = new QueryRound(expectedMembers);
+        PendingQuery pendingQuery = _pendingQueries[request.RequestId] = new PendingQuery(expectedMembers);
         // The timeout counts retries instead of elapsed time, so that a pause of this process does not use it up.
         long retriesLeft = (long)(timeout / RetryInterval);
         try
@@ -43,18 +43,18 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
                 _ =>
                 {
                     if (Interlocked.Decrement(ref retriesLeft) > 0)
-                        SendRequests(members, round, request);
+                        SendRequests(members, pendingQuery, request);
                     else
-                        round.Completion.TrySetResult();
+                        pendingQuery.Completion.TrySetResult();
                 },
                 null, RetryInterval, RetryInterval);
-            SendRequests(members, round, request);
-            await round.Completion.Task.WaitAsync(cancellationToken).InPlace();
-            return [.. round.Responses.Values.OrderBy(static facts => facts.Id)];
+            SendRequests(members, pendingQuery, request);
+            await pendingQuery.Completion.Task.WaitAsync(cancellationToken).InPlace();
+            return [.. pendingQuery.Responses.Values.OrderBy(static facts => facts.Id)];
         }
         finally
         {
-            _rounds.TryRemove(request.RequestId, out _);
+            _pendingQueries.TryRemove(request.RequestId, out _);
         }
     }
 
@@ -69,9 +69,9 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
             HandleResponse(from, message);
     }
 
-    private void SendRequests(IReadOnlyList<NodeId> members, QueryRound round, DiagnosticsDatagram request)
+    private void SendRequests(IReadOnlyList<NodeId> members, PendingQuery pendingQuery, DiagnosticsDatagram request)
     {
-        foreach (NodeId member in members.Where(member => !round.Responses.ContainsKey(member)))
+        foreach (NodeId member in members.Where(member => !pendingQuery.Responses.ContainsKey(member)))
         {
             if (member == node.Status.NodeId)
                 BeginResponse(member, request);
@@ -82,11 +82,11 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
 
     private void HandleResponse(NodeId from, DiagnosticsDatagram response)
     {
-        if (response.Facts!.Id != from.Value || !_rounds.TryGetValue(response.RequestId, out QueryRound? round))
+        if (response.Facts!.Id != from.Value || !_pendingQueries.TryGetValue(response.RequestId, out PendingQuery? pendingQuery))
             return;
-        round.Responses[from] = response.Facts;
-        if (round.ExpectedMembers.All(round.Responses.ContainsKey))
-            round.Completion.TrySetResult();
+        pendingQuery.Responses[from] = response.Facts;
+        if (pendingQuery.ExpectedMembers.All(pendingQuery.Responses.ContainsKey))
+            pendingQuery.Completion.TrySetResult();
     }
 
     // Collects the facts on a read thread, because connection and timer threads must not block on the disk.
@@ -117,7 +117,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
             node.SendDatagram(requester, datagram);
     }
 
-    private sealed record QueryRound(IReadOnlyList<NodeId> ExpectedMembers)
+    private sealed record PendingQuery(IReadOnlyList<NodeId> ExpectedMembers)
     {
         public ConcurrentDictionary<NodeId, MemberFacts> Responses { get; } = new();
 

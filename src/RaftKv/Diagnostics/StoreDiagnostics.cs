@@ -13,12 +13,12 @@ public sealed class StoreDiagnostics
     private static readonly TimeSpan HashTimeout = TimeSpan.FromSeconds(30);
 
     private readonly IRaftNode _node;
-    private readonly MemberInspector _inspector;
+    private readonly MemberFactsCollector _inspector;
 
-    internal StoreDiagnostics(IRaftNode node, string cluster, MemberInspector inspector)
+    internal StoreDiagnostics(IRaftNode node, string cluster, MemberFactsCollector inspector)
     {
         (_node, ClusterId, _inspector) = (node, cluster, inspector);
-        Exchange = new MemberDiagnosticsExchange(node, inspector.Inspect);
+        Exchange = new MemberDiagnosticsExchange(node, inspector.CollectAll);
     }
 
     /// <inheritdoc cref="KeyValueStoreOptions.ClusterId"/>
@@ -50,7 +50,7 @@ public sealed class StoreDiagnostics
             NodeId[] targets =
             [
                 .. members.OrderBy(static member => !member.Votes).Select(static member => new NodeId(member.Id)).Prepend(status.NodeId).Distinct()
-                    .Take(MemberInspector.ListedItemsMax),
+                    .Take(MemberFactsCollector.ListedItemsMax),
             ];
             NodeId[] expectedMembers = [.. targets.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
             reports = await Exchange.QueryAsync(targets, expectedMembers, 0, QueryTimeout, cancellationToken).InPlace();
@@ -58,7 +58,7 @@ public sealed class StoreDiagnostics
                 await AddHashesAsync(reports, cancellationToken).InPlace();
         }
         if (reports.All(report => report.Id != status.NodeId.Value))
-            reports.Add(_inspector.InspectInMemory());
+            reports.Add(_inspector.CollectWithoutDiskAccess());
         ClusterFacts facts = new()
         {
             Cluster = ClusterId,

@@ -41,7 +41,7 @@ internal sealed class DecryptingStream : SequentialStream
         KeyId = BinaryPrimitives.ReadInt64LittleEndian(_buffer.AsSpan(KeyIdOffset));
         BackupKey key = keys.Find(KeyId) ?? throw MissingKeyError(displayName ?? name, keys);
         _cipher = key.CreateFileCipher(name, _buffer.AsSpan(SaltOffset..ChecksumOffset));
-        _buffer = new byte[PartBytes + TagBytes];
+        _buffer = new byte[PartContentBytes + TagBytes];
     }
 
     /// <summary>The ID of the file's key, or 0 if it is not encrypted.</summary>
@@ -60,7 +60,7 @@ internal sealed class DecryptingStream : SequentialStream
     }
 
     /// <summary>Verifies the end of an encrypted file, for readers that stop at the last byte of its content.</summary>
-    public void RequireEnd()
+    public void VerifyEndOfFile()
     {
         if (_cipher is not null && Read(stackalloc byte[1]) > 0)
             throw new InvalidDataException("it has unexpected data after its end marker");
@@ -83,12 +83,12 @@ internal sealed class DecryptingStream : SequentialStream
     {
         long partOffset = _offset;
         Span<byte> scratch = stackalloc byte[NonceBytes];
-        FillFromFile(scratch[..LengthBytes]);
+        FillFromFile(scratch[..LengthPrefixBytes]);
         int length = BinaryPrimitives.ReadInt32LittleEndian(scratch);
-        if (length is < 0 or > PartBytes)
+        if (length is < 0 or > PartContentBytes)
             throw new InvalidDataException($"it is damaged at byte {partOffset}");
         FillFromFile(_buffer.AsSpan(0, length + TagBytes));
-        bool isLastPart = length < PartBytes;
+        bool isLastPart = length < PartContentBytes;
         try
         {
             cipher.Decrypt(

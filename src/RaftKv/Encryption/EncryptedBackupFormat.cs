@@ -14,9 +14,9 @@ internal static class EncryptedBackupFormat
     public const int HeaderBytes = 52;
 
     /// <summary>The content size of every part but the last, which is shorter and may be empty.</summary>
-    public const int PartBytes = 64 * 1024;
+    public const int PartContentBytes = 64 * 1024;
 
-    public const int LengthBytes = 4;
+    public const int LengthPrefixBytes = 4;
     public const int TagBytes = 16;
     public const int NonceBytes = 12;
 
@@ -35,6 +35,6 @@ internal static class EncryptedBackupFormat
     }
 
     /// <summary>Returns the size of the file for a given content size.</summary>
-    public static long FileBytes(long contentBytes) =>
-        HeaderBytes + contentBytes + (((contentBytes / PartBytes) + 1) * (LengthBytes + TagBytes)) + EndMarker.Length;
+    public static long FileBytesForContent(long contentBytes) =>
+        HeaderBytes + contentBytes + (((contentBytes / PartContentBytes) + 1) * (LengthPrefixBytes + TagBytes)) + EndMarker.Length;
 }

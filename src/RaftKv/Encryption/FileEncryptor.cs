@@ -8,7 +8,7 @@ namespace RaftKv.Encryption;
 internal sealed class FileEncryptor : IDisposable
 {
     private readonly AesGcm _cipher;
-    private readonly byte[] _partBuffer = new byte[LengthBytes + PartBytes + TagBytes];
+    private readonly byte[] _partBuffer = new byte[LengthPrefixBytes + PartContentBytes + TagBytes];
     private int _bufferedBytes;
     private long _partNumber;
 
@@ -33,21 +33,21 @@ internal sealed class FileEncryptor : IDisposable
         IEnumerable<ReadOnlyMemory<byte>> Chunks()
         {
             using FileEncryptor encryptor = new(key, name);
-            foreach (ReadOnlyMemory<byte> chunk in content.SelectMany(encryptor.Add).Prepend(encryptor.Header).Concat(encryptor.Finish()))
+            foreach (ReadOnlyMemory<byte> chunk in content.SelectMany(encryptor.AppendContent).Prepend(encryptor.Header).Concat(encryptor.Finish()))
                 yield return chunk;
         }
     }
 
     /// <summary>Adds content, and returns the parts that it completes.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Add(ReadOnlyMemory<byte> content)
+    public IEnumerable<ReadOnlyMemory<byte>> AppendContent(ReadOnlyMemory<byte> content)
     {
         while (!content.IsEmpty)
         {
-            int count = Math.Min(content.Length, PartBytes - _bufferedBytes);
-            content[..count].CopyTo(_partBuffer.AsMemory(LengthBytes + _bufferedBytes));
+            int count = Math.Min(content.Length, PartContentBytes - _bufferedBytes);
+            content[..count].CopyTo(_partBuffer.AsMemory(LengthPrefixBytes + _bufferedBytes));
             content = content[count..];
             _bufferedBytes += count;
-            if (_bufferedBytes == PartBytes)
+            if (_bufferedBytes == PartContentBytes)
                 yield return EncryptPart();
         }
     }
@@ -64,10 +64,10 @@ internal sealed class FileEncryptor : IDisposable
     private ReadOnlyMemory<byte> EncryptPart()
     {
         (int length, _bufferedBytes) = (_bufferedBytes, 0);
-        Span<byte> content = _partBuffer.AsSpan(LengthBytes, length);
+        Span<byte> content = _partBuffer.AsSpan(LengthPrefixBytes, length);
         BinaryPrimitives.WriteInt32LittleEndian(_partBuffer, length);
-        Span<byte> nonce = WriteNonce(stackalloc byte[NonceBytes], _partNumber++, isLast: length < PartBytes);
-        _cipher.Encrypt(nonce, content, content, _partBuffer.AsSpan(LengthBytes + length, TagBytes));
-        return _partBuffer.AsMemory(0, LengthBytes + length + TagBytes);
+        Span<byte> nonce = WriteNonce(stackalloc byte[NonceBytes], _partNumber++, isLast: length < PartContentBytes);
+        _cipher.Encrypt(nonce, content, content, _partBuffer.AsSpan(LengthPrefixBytes + length, TagBytes));
+        return _partBuffer.AsMemory(0, LengthPrefixBytes + length + TagBytes);
     }
 }

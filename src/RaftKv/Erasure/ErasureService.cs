@@ -13,7 +13,7 @@ namespace RaftKv.Erasure;
 /// <see cref="LocalFileEraser"/> each member's.
 /// </summary>
 internal sealed class ErasureService(
-    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureWaiter waiter, BackupScheduler? backups, Func<NodeId, string> nameOf)
+    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureConditionWaiter waiter, BackupScheduler? backups, Func<NodeId, string> nameOf)
 {
     /// <summary>How long a caller waits for the members by default.</summary>
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
@@ -73,7 +73,7 @@ internal sealed class ErasureService(
     private ErasureStatus ReadStatus(MvccReadTransaction view, IReadOnlyList<ClusterMember> currentMembers, RaftNodeStatus status)
     {
         ErasureRecord erasure = ErasureRecord.Read(view);
-        (bool isPending, long revision) = (erasure.PendingRevision > 0, Math.Max(erasure.PendingRevision, erasure.Revision));
+        (bool isPending, long revision) = (erasure.PendingRequestRevision > 0, Math.Max(erasure.PendingRequestRevision, erasure.Revision));
         ErasureReport? ReportOf(NodeId member) => isPending ? null : ErasureReport.Read(view, member);
         MemberErasure[] members =
         [
@@ -91,7 +91,7 @@ internal sealed class ErasureService(
                },
         ];
         BackupErasure? backup = backups?.DescribeErasure(BackupState.Read(view), revision);
-        bool awaitsBackup = isPending && starter.AwaitsBackup(view, revision);
+        bool awaitsBackup = isPending && starter.MustWaitForBackup(view, revision);
         bool areMembersChanging = status.Applied < status.Raft.ConfigurationIndex;
         bool hasLeaderFailed = members.Any(member => member.NodeId == node.Leader && member.Failure is not null);
         return new ErasureStatus

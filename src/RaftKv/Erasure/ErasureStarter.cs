@@ -19,7 +19,7 @@ namespace RaftKv.Erasure;
 /// continues if this one fails.
 /// </summary>
 internal sealed class ErasureStarter(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, ErasureWaiter waiter, BackupScheduler? backups,
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, ErasureConditionWaiter waiter, BackupScheduler? backups,
     ILogger logger)
 {
     /// <summary>How long an erasure waits for the snapshots of objects.</summary>
@@ -32,7 +32,7 @@ internal sealed class ErasureStarter(
     private static readonly TimeSpan BackupRetryDelay = TimeSpan.FromSeconds(5);
 
     // The member's clock may be a fake that an application's test never advances.
-    private readonly TimeProvider _time = Scheduler.Of(node.Time);
+    private readonly TimeProvider _time = Scheduler.FromTimeProvider(node.Time);
     private readonly Lock _lock = new();
     private bool _isRunning;
     private volatile bool _isStopped;
@@ -41,11 +41,12 @@ internal sealed class ErasureStarter(
     /// <summary>How long an erasure can take to start while the backups work.</summary>
     public TimeSpan StartTimeout => ObjectSnapshotTimeout + (backups?.Timeout ?? TimeSpan.Zero);
 
-    private bool IsErasurePending => !_isStopped && node.Status.StopReason is null && machine.Erasure.PendingRevision > 0;
+    private bool IsErasurePending => !_isStopped && node.Status.StopReason is null && machine.AppliedErasureRecord.PendingRequestRevision > 0;
 
     // Before format 8, the leader may run a release that leaves this work to the caller's member.
-    private bool ShouldStartErasure => IsErasurePending && (node.Status.LeadingTerm is not null
-        || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth && Volatile.Read(ref _localRequestRevision) > machine.Erasure.Revision));
+    private bool ShouldStartErasure => IsErasurePending && (node.Status.TermIfLeader is not null
+        || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth
+            && Volatile.Read(ref _localRequestRevision) > machine.AppliedErasureRecord.Revision));
 
     /// <summary>Requests an erasure, and returns the request's revision.</summary>
     public async Task<long> RequestAsync(bool isForced, CancellationToken cancellationToken)
@@ -68,7 +69,7 @@ internal sealed class ErasureStarter(
     }
 
     /// <summary>Whether an erasure at a revision must wait, because it would compact revisions that the backups can still save.</summary>
-    public bool AwaitsBackup(MvccReadTransaction view, long revision)
+    public bool MustWaitForBackup(MvccReadTransaction view, long revision)
     {
         if (backups is null || IsForced(view))
             return false;
@@ -79,7 +80,7 @@ internal sealed class ErasureStarter(
     }
 
     /// <summary>Starts the work if a request is pending. Does not block.</summary>
-    public void Wake()
+    public void StartIfPending()
     {
         lock (_lock)
         {
@@ -138,27 +139,28 @@ internal sealed class ErasureStarter(
         // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
         if (ShouldStartErasure && UnerasedObjectFinder.HasObjects(reader))
             await ProposeAsync(new EraseCommand(ErasureStep.Request, memberId: node.Status.NodeId.Value)).InPlace();
-        long revision = machine.Erasure.RequestedRevision;
+        long revision = machine.AppliedErasureRecord.RequestedRevision;
         // The erasure would also count for a call that has arrived meanwhile, so the objects must be checked for that call first.
         if (machine.UserErasureRequestRevision != requestRevision || !await WaitForBackupAsync(revision).InPlace())
             return;
         await ProposeAsync(
-            new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureTextCodec.Join(unerasedObjects)))).InPlace();
+            new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureTextCodec.JoinAndTruncate(unerasedObjects)))).InPlace();
     }
 
     // Returns false if another member has taken over.
     private async Task<bool> WaitForBackupAsync(long revision)
     {
         bool isBackupReady = false;
-        bool CanStopWaiting() => !ShouldStartErasure || (isBackupReady = !reader.Read(view => AwaitsBackup(view, revision)));
+        bool CanStopWaiting() => !ShouldStartErasure || (isBackupReady = !reader.Read(view => MustWaitForBackup(view, revision)));
         for (bool hasWarned = false; !await waiter.WaitAsync(CanStopWaiting, BackupRetryDelay).InPlace(); hasWarned = true)
         {
             if (!hasWarned)
                 ErasureLog.AwaitsBackup(logger, node.Status.NodeId, revision);
-            backups!.RequestRound();
+            backups!.RequestImmediateBackup();
         }
         return isBackupReady;
     }
 
-    private async Task ProposeAsync(EraseCommand command) => StoreProposer.EnsureApplied(await proposer.ProposeOnceAsync(command).InPlace());
+    private async Task ProposeAsync(EraseCommand command) =>
+        StoreProposer.EnsureApplied(await proposer.ProposeWithoutSessionAsync(command).InPlace());
 }

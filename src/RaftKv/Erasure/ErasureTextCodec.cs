@@ -8,7 +8,7 @@ internal static class ErasureTextCodec
     private const int BytesMax = StoreOptionLimits.RequestBytesMin - 128;
 
     /// <summary>Joins lines, and cuts the result at the size limit.</summary>
-    public static string Join(params IEnumerable<string> lines)
+    public static string JoinAndTruncate(params IEnumerable<string> lines)
     {
         const string Ellipsis = "...";
         string text = string.Join('\n', lines);

@@ -21,15 +21,15 @@ internal sealed class FormerMemberRecordCleaner(IRaftNode node, StoreRecords rec
         DeleteAsync([.. members.Distinct().Select(FormerMemberRecords.NameOf)], cancellationToken);
 
     /// <summary>On the leader, replaces the oldest records with one that represents them all, if the members have changed. Does not block.</summary>
-    public void Trim(RaftNodeStatus status)
+    public void MergeOldestRecordsIfNeeded(RaftNodeStatus status)
     {
         long configurationIndex = status.Raft.ConfigurationIndex.Value;
         if (status.Applied.Value >= configurationIndex
             && Interlocked.Exchange(ref _trimmedConfigurationIndex, configurationIndex) != configurationIndex)
-            node.ContinueRead(() => _ = TrimAsync());
+            node.ContinueRead(() => _ = MergeOldestRecordsAsync());
     }
 
-    private async Task TrimAsync()
+    private async Task MergeOldestRecordsAsync()
     {
         TraceSuppressor.Suppress();
         try

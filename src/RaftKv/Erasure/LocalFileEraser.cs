@@ -29,14 +29,14 @@ internal sealed class LocalFileEraser(
 
     private static readonly TimeSpan YieldPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan FailureDelay = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan DelayAfterFailure = TimeSpan.FromSeconds(5);
 
     // A follower that is further behind needs a snapshot once the leader has released its log.
-    private static readonly TimeSpan FollowerTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan FollowerCatchUpTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(2);
 
     private readonly BlockingJobRunner _jobRunner = new(node.Time);
-    private readonly ILogger _logger = StoreLog.CreateLogger(options);
+    private readonly ILogger _logger = StoreLogMessages.CreateLogger(options);
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _lock = new();
     private bool _isRunning;
@@ -48,12 +48,12 @@ internal sealed class LocalFileEraser(
     private TimeProvider TimeProvider => _jobRunner.Scheduler;
 
     /// <summary>Starts the work if there is any. Does not block.</summary>
-    public void Wake()
+    public void StartIfPending()
     {
         lock (_lock)
         {
             _hasWork = true;
-            if (_isRunning || machine.Erasure.Revision == 0)
+            if (_isRunning || machine.AppliedErasureRecord.Revision == 0)
                 return;
             _isRunning = true;
         }
@@ -70,7 +70,7 @@ internal sealed class LocalFileEraser(
         {
             while (TryTakeWork())
             {
-                if (await AttemptErasureAsync(machine.Erasure.Revision).InPlace() is not { } retryDelay)
+                if (await AttemptErasureAsync(machine.AppliedErasureRecord.Revision).InPlace() is not { } retryDelay)
                     continue;
                 await _jobRunner.Pause(retryDelay, _closing.Token);
                 lock (_lock)
@@ -97,7 +97,7 @@ internal sealed class LocalFileEraser(
     {
         try
         {
-            return await EraseAsync(revision).InPlace() ? null : FailureDelay;
+            return await EraseAsync(revision).InPlace() ? null : DelayAfterFailure;
         }
         catch (RaftKvException)
         {
@@ -109,7 +109,7 @@ internal sealed class LocalFileEraser(
             _closing.Token.ThrowIfCancellationRequested();
             await ReportFailureAsync(revision, failure).InPlace();
             // A rewrite that keeps failing then takes at most a fifth of the time.
-            return FailureDelay + (4 * _rewriteDuration);
+            return DelayAfterFailure + (4 * _rewriteDuration);
         }
     }
 
@@ -133,10 +133,10 @@ internal sealed class LocalFileEraser(
                 await EraseLogAsync(eraser, revision).InPlace();
             if (machine.Store.ErasedRevision < revision)
                 await RewriteStoreAsync(revision).InPlace();
-            LogDeletedFiles(machine.Rewriter!.DeleteCopies());
+            LogDeletedFiles(machine.Rewriter!.DeleteLeftoverCopies());
         }
         string[] remainingCopies = [.. (options.DescribeRollbackCopies?.Invoke() ?? []).Append(eraser.UnerasableDataDescription).OfType<string>()];
-        ErasureReport doneReport = new(ErasureStep.Done, ErasureTextCodec.Join(remainingCopies));
+        ErasureReport doneReport = new(ErasureStep.Done, ErasureTextCodec.JoinAndTruncate(remainingCopies));
         if (doneReport != report)
         {
             await ReportAsync(revision, doneReport).InPlace();
@@ -151,11 +151,12 @@ internal sealed class LocalFileEraser(
     {
         LogIndex lastIndex = machine.Applied.Index;
         bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < lastIndex);
-        await WaitAtMostAsync(FollowerTimeout, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
+        await WaitAtMostAsync(FollowerCatchUpTimeout, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
         await _jobRunner.Wait(eraser.ReleaseEntriesAsync(lastIndex), _closing.Token);
         for (long startedAt = TimeProvider.GetTimestamp(); TimeProvider.GetElapsedTime(startedAt) < StepTimeout;)
         {
-            await WaitAtMostAsync(FailureDelay, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= lastIndex, token)).InPlace();
+            await WaitAtMostAsync(
+                DelayAfterFailure, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= lastIndex, token)).InPlace();
             if (await _jobRunner.Wait(eraser.TryFinishAsync(revision), _closing.Token) is { } damagedFiles)
             {
                 LogDeletedFiles(damagedFiles);
@@ -168,7 +169,7 @@ internal sealed class LocalFileEraser(
 
     private async Task RewriteStoreAsync(long revision)
     {
-        StoreRewriter rewriter = machine.Rewriter!;
+        StoreFileRewriter rewriter = machine.Rewriter!;
         WorkThrottle throttle = new(TimeProvider, duration => _jobRunner.Sleep(duration, _closing.Token), _jobRunner.Scheduler.ProcessorCount);
         long startedAt = TimeProvider.GetTimestamp();
         try
@@ -177,7 +178,7 @@ internal sealed class LocalFileEraser(
             for (int round = 0; round == 0 || (rewriter.IsCopyBehind && round < CatchUpRoundsMax); round++)
             {
                 await YieldAsync();
-                rewriter.CatchUp();
+                rewriter.CatchUpCopy();
             }
             await YieldAsync();
             rewriter.SwitchToCopy();
@@ -189,7 +190,7 @@ internal sealed class LocalFileEraser(
             _rewriteDuration = TimeProvider.GetElapsedTime(startedAt);
             rewriter.EndRewrite();
         }
-        backups?.RequestRound();
+        backups?.RequestImmediateBackup();
     }
 
     // In a simulation, which has one thread, writes and crashes can happen between two steps only if the job pauses there.
@@ -211,7 +212,7 @@ internal sealed class LocalFileEraser(
     private async Task ReportAsync(long revision, ErasureReport report)
     {
         EraseCommand command = new(report.Step, revision, Self.Value, Encoding.UTF8.GetBytes(report.Text));
-        StoreProposer.EnsureApplied(await _jobRunner.Wait(proposer.ProposeOnceAsync(command)));
+        StoreProposer.EnsureApplied(await _jobRunner.Wait(proposer.ProposeWithoutSessionAsync(command)));
     }
 
     private async Task ReportFailureAsync(long revision, Exception failure)
@@ -219,7 +220,7 @@ internal sealed class LocalFileEraser(
         ErasureLog.Failed(_logger, Self, failure.Message, failure is IOException or StorageException ? null : failure);
         try
         {
-            await ReportAsync(revision, new(ErasureStep.Working, ErasureTextCodec.Join(failure.Message))).InPlace();
+            await ReportAsync(revision, new(ErasureStep.Working, ErasureTextCodec.JoinAndTruncate(failure.Message))).InPlace();
         }
         catch (Exception unreported) when (unreported is RaftKvException or FutureRevisionException)
         {

@@ -30,7 +30,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     private const string ObjectsLimitRecordName = "raftkv/bound-for-objects";
 
     private readonly bool _usesPeers = options is { Peers: not null } or { PeerSource: not null };
-    private bool? _isRestored;
+    private bool? _isRestoredWithoutHistory;
 
     /// <summary>Whether the history is limited by age or by the number of revisions.</summary>
     public bool HasAgeOrRevisionLimit => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
@@ -49,7 +49,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
 
     private bool UsesDefaultLimitForPeers => _usesPeers && options.HistoryBytesMax is null;
 
-    private bool HasNoRetention => options.HistoryBytesMax is null && !HasAgeOrRevisionLimit;
+    private bool IsRetentionUnconfigured => options.HistoryBytesMax is null && !HasAgeOrRevisionLimit;
 
     // Whether any member's ID was configured by hand. Earlier releases did not record that Peers bootstrapped a cluster, so after the initial members
     // have left, the IDs are the only evidence. Peers generates IDs of twelve digits. An operator can choose such an ID too, so the IDs can prove
@@ -66,7 +66,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
         bool predatesPeers = UsesDefaultLimitForPeers
             && ((HasConfiguredMember && !HasRecord(RestoredRecordName)) || HasRecord(PredatesPeersRecordName));
         long limitBytes = predatesPeers ? 0 : ConfiguredLimitBytes;
-        return limitBytes == 0 && HasNoRetention && HasRecord(ObjectsLimitRecordName) ? DefaultLimitBytes : limitBytes;
+        return limitBytes == 0 && IsRetentionUnconfigured && HasRecord(ObjectsLimitRecordName) ? DefaultLimitBytes : limitBytes;
     }
 
     /// <summary>Whether the default limit applies. Nobody has asked for that history, so it is dropped before a write is rejected.</summary>
@@ -85,28 +85,28 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
 
     /// <summary>Returns the record that enables the default limit, or null if a retention is configured or the store is large.</summary>
     public RecordChange? CreateObjectsLimitRecord(long usedBytes) =>
-        HasNoRetention && usedBytes < LargeStoreBytes ? new RecordChange { Name = ObjectsLimitRecordName } : null;
+        IsRetentionUnconfigured && usedBytes < LargeStoreBytes ? new RecordChange { Name = ObjectsLimitRecordName } : null;
 
     private RecordChange? PendingChange()
     {
         if (_usesPeers)
         {
-            return UsesDefaultLimitForPeers && HasConfiguredMember && IsRestored() == false
+            return UsesDefaultLimitForPeers && HasConfiguredMember && IsRestoredWithoutHistory() == false
                 ? new RecordChange { Name = PredatesPeersRecordName }
                 : null;
         }
         // The cluster runs without Peers. Record that if the IDs do not show it, so that adding Peers later does not make it look like a new cluster.
         if (!HasManuallyAssignedId)
             return new RecordChange { Name = PredatesPeersRecordName };
-        return IsRestored() == true ? new RecordChange { Name = RestoredRecordName, IsDeletion = true } : null;
+        return IsRestoredWithoutHistory() == true ? new RecordChange { Name = RestoredRecordName, IsDeletion = true } : null;
     }
 
     // Returns null while the store cannot be read.
-    private bool? IsRestored()
+    private bool? IsRestoredWithoutHistory()
     {
         try
         {
-            return _isRestored ??= HasRecord(RestoredRecordName);
+            return _isRestoredWithoutHistory ??= HasRecord(RestoredRecordName);
         }
         catch (RaftKvException)
         {

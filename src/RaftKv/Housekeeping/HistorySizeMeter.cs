@@ -40,7 +40,7 @@ internal sealed class HistorySizeMeter(long stepBytes)
 
     /// <summary>Measures the next step of the history.</summary>
     /// <returns>Whether there is more to measure.</returns>
-    public bool Measure(MvccReadTransaction view)
+    public bool MeasureNextStep(MvccReadTransaction view)
     {
         OnCompacted(view.CompactedRevision);
         long bytes = view.MeasureHistory(_nextRevision, stepBytes, out long nextRevision);

@@ -10,7 +10,7 @@ internal sealed class HistorySizeMonitor
     private const long Mebibyte = 1024 * 1024;
 
     // Smaller stores get no warning, so their history need not be measured.
-    private const long WarningBytesMin = HistoryLimitPolicy.LargeStoreBytes;
+    private const long StoreBytesForWarningMin = HistoryLimitPolicy.LargeStoreBytes;
 
     // The most history that one pass measures. After a start, a long history takes several passes.
     private const long BytesPerPassMax = 256 * Mebibyte;
@@ -48,10 +48,10 @@ internal sealed class HistorySizeMonitor
     private bool IsUnlimited => BytesMax == 0 && !Policy.HasAgeOrRevisionLimit;
 
     /// <summary>Measures new history on a read thread, if the store is large enough for a limit or a warning to apply.</summary>
-    public void Update(long usedBytes)
+    public void MeasureIfStoreIsLarge(long usedBytes)
     {
         bool needsMeasuring = (BytesMax > 0 || IsUnlimited)
-            && usedBytes >= Math.Min((BytesMax > 0 ? BytesMax : Policy.DefaultLimitBytes) / 2, WarningBytesMin);
+            && usedBytes >= Math.Min((BytesMax > 0 ? BytesMax : Policy.DefaultLimitBytes) / 2, StoreBytesForWarningMin);
         if (!needsMeasuring)
             _warning = null;
         else if (Interlocked.Exchange(ref _isMeasuring, 1) == 0)
@@ -64,7 +64,7 @@ internal sealed class HistorySizeMonitor
         {
             Volatile.Write(ref _bytesMax, Policy.ReadLimitBytes());
             long stepsLeft = BytesPerPassMax / _stepBytes;
-            while (stepsLeft > 0 && _reader.Read(_meter.Measure))
+            while (stepsLeft > 0 && _reader.Read(_meter.MeasureNextStep))
                 stepsLeft--;
             if (IsUnlimited)
                 UpdateWarning(_meter.MeasuredBytes, usedBytes);
@@ -83,11 +83,11 @@ internal sealed class HistorySizeMonitor
     private void UpdateWarning(long historyBytes, long usedBytes)
     {
         bool hadWarning = _warning is not null;
-        _warning = usedBytes < WarningBytesMin || historyBytes < usedBytes / 4 * (hadWarning ? 2 : 3)
+        _warning = usedBytes < StoreBytesForWarningMin || historyBytes < usedBytes / 4 * (hadWarning ? 2 : 3)
             ? null
             : $"Old revisions take {Math.Min(historyBytes, usedBytes) / Mebibyte} of the store's {usedBytes / Mebibyte} MiB, and no retention is "
                 + "configured. Set HistoryBytesMax (for raftkv serve: --auto-compaction-retention), or compact.";
         if (!hadWarning && _warning is { } warning)
-            StoreLog.HistoryLarge(_logger, _node.Status.NodeId, warning);
+            StoreLogMessages.HistoryLarge(_logger, _node.Status.NodeId, warning);
     }
 }

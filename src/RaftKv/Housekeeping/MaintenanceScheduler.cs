@@ -17,7 +17,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
     // A second of writes can exceed a small quota, and writers wait while history is dropped for them.
-    private static readonly TimeSpan _busyInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _intervalAfterWrites = TimeSpan.FromMilliseconds(50);
 
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
@@ -26,7 +26,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     private readonly TimeSpan _attestationInterval;
     private readonly long _historyRevisionsMax;
     private readonly TimeSpan _compactionInterval;
-    private readonly bool _keepsAlarms;
+    private readonly bool _requiresManualAlarmClear;
     private readonly RevisionAgeTracker? _revisionAges;
     private readonly HistorySizeMonitor _historySizeMonitor;
     private readonly ILogger _logger;
@@ -48,9 +48,9 @@ internal sealed class MaintenanceScheduler : IDisposable
     {
         (_node, _machine, _spaceMonitor, _proposer, _historySizeMonitor) = (node, machine, space, proposer, historySizeMonitor);
         (_attestationInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
-        (_historyRevisionsMax, _keepsAlarms) = (options.HistoryRevisionsMax, options.AlarmsStay);
+        (_historyRevisionsMax, _requiresManualAlarmClear) = (options.HistoryRevisionsMax, options.AlarmsStay);
         _revisionAges = options.HistoryTimeMax > TimeSpan.Zero ? new RevisionAgeTracker(options.HistoryTimeMax) : null;
-        _logger = StoreLog.CreateLogger(options);
+        _logger = StoreLogMessages.CreateLogger(options);
         _time = options.TimeProvider == options.NodeTimeProvider ? node.Time : options.TimeProvider;
         _startedAt = _time.GetTimestamp();
         _timer = node.Time.CreateTimer(static self => ((MaintenanceScheduler)self!).Tick(), this, _interval, _interval);
@@ -74,8 +74,8 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (_node.Status.IsWitness)
             OnWitnessTick?.Invoke();
         if (_machine.IsOpen && _node.Status.StopReason is null)
-            _historySizeMonitor.Update(_machine.Store.UsedBytes);
-        bool isLeader = _node.Status.LeadingTerm is not null;
+            _historySizeMonitor.MeasureIfStoreIsLarge(_machine.Store.UsedBytes);
+        bool isLeader = _node.Status.TermIfLeader is not null;
         if (isLeader)
             OnLeaderTick(_node.Status);
         // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
@@ -87,7 +87,7 @@ internal sealed class MaintenanceScheduler : IDisposable
             TimeSpan now = _time.GetElapsedTime(_startedAt);
             _revisionAges?.Record(now, _machine.Signal.Revision);
             RaftNodeStatus status = _node.Status;
-            if (status.LeadingTerm is not { } term)
+            if (status.TermIfLeader is not { } term)
                 return;
             if (status.IsStateDisputed || term != _term)
                 (_term, _consistentSince) = (term, now);
@@ -107,7 +107,7 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (_lastWrite.Revision != _machine.Signal.Revision)
             _lastWrite = (_machine.Signal.Revision, _node.Time.GetTimestamp());
         if (_node.Time.GetElapsedTime(_lastWrite.SeenAt) < _interval)
-            _timer.Change(_busyInterval, _interval);
+            _timer.Change(_intervalAfterWrites, _interval);
     }
 
     private ChangeAlarmCommand? NextAlarmCommand(RaftNodeStatus status, TimeSpan now, bool isFull, bool dropsHistory)
@@ -121,7 +121,7 @@ internal sealed class MaintenanceScheduler : IDisposable
         // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
         if (status.IsStateDisputed)
             return RaiseAlarmCommand(AlarmKind.Corrupt);
-        StoreAlarm? resolvedAlarm = alarms.FirstOrDefault(alarm => alarm.EndsByItself && IsResolved(alarm.Kind, now));
+        StoreAlarm? resolvedAlarm = alarms.FirstOrDefault(alarm => alarm.EndsByItself && IsAlarmCauseGone(alarm.Kind, now));
         return resolvedAlarm is null ? null : new ChangeAlarmCommand(resolvedAlarm, clearsAlarm: true);
     }
 
@@ -129,10 +129,10 @@ internal sealed class MaintenanceScheduler : IDisposable
         status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _historySizeMonitor.Policy.PendingRecordCommand : null;
 
     private ChangeAlarmCommand RaiseAlarmCommand(AlarmKind kind) =>
-        new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_keepsAlarms }, clearsAlarm: false);
+        new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_requiresManualAlarmClear }, clearsAlarm: false);
 
     // Corrupt is cleared only after the leader has compared the whole store and found no difference. It waits twice as long as one comparison takes.
-    private bool IsResolved(AlarmKind kind, TimeSpan now)
+    private bool IsAlarmCauseGone(AlarmKind kind, TimeSpan now)
     {
         if (kind == AlarmKind.NoSpace)
             return _spaceMonitor.IsWellBelowQuota;
@@ -147,8 +147,8 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (now - _compactedAt >= _compactionInterval)
         {
             // Restart the interval even if nothing is due now, so that a burst of writes is not compacted as soon as it arrives.
-            _compactedAt = _revisionAges is { ExpiredRevision: 0 } ? _compactedAt : now;
-            targetRevision = _revisionAges?.ExpiredRevision ?? 0;
+            _compactedAt = _revisionAges is { NewestExpiredRevision: 0 } ? _compactedAt : now;
+            targetRevision = _revisionAges?.NewestExpiredRevision ?? 0;
             // Compact in steps of an eighth of the limit, rather than spending a log entry on every revision.
             if (_historyRevisionsMax > 0
                 && _machine.Signal.Revision - _historyRevisionsMax - compactedRevision >= Math.Max(1, _historyRevisionsMax / 8))
@@ -170,7 +170,7 @@ internal sealed class MaintenanceScheduler : IDisposable
         bool shouldReport = command is not ChangeAlarmCommand { ClearsAlarm: false } raiseCommand || !_machine.Alarms.Contains(raiseCommand.Alarm);
         try
         {
-            StoreResult result = await _proposer.ProposeOnceAsync(command).InPlace();
+            StoreResult result = await _proposer.ProposeWithoutSessionAsync(command).InPlace();
             if (shouldReport && result.Status == StoreCommandStatus.Applied)
                 OnCommandApplied(command);
         }
@@ -191,10 +191,10 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (command is ChangeRecordsCommand)
             _historySizeMonitor.Policy.IsDecisionRecorded = true;
         else if (command is CompactCommand compaction)
-            StoreLog.Compacted(_logger, node, compaction.Revision);
+            StoreLogMessages.Compacted(_logger, node, compaction.Revision);
         else if (command is ChangeAlarmCommand { ClearsAlarm: true } clearCommand)
-            StoreLog.AlarmEnded(_logger, node, clearCommand.Alarm.Kind);
+            StoreLogMessages.AlarmEnded(_logger, node, clearCommand.Alarm.Kind);
         else if (command is ChangeAlarmCommand raiseCommand)
-            StoreLog.AlarmRaised(_logger, node, raiseCommand.Alarm.Kind);
+            StoreLogMessages.AlarmRaised(_logger, node, raiseCommand.Alarm.Kind);
     }
 }

@@ -11,7 +11,7 @@ internal sealed class RevisionAgeTracker(TimeSpan retention)
     private TimeSpan _lastSampleAt = TimeSpan.MinValue;
 
     /// <summary>The newest revision that is known to be older than the retention time, or 0 if there is none.</summary>
-    public long ExpiredRevision { get; private set; }
+    public long NewestExpiredRevision { get; private set; }
 
     /// <summary>Records the current revision.</summary>
     /// <param name="now">The current monotonic time.</param>
@@ -25,7 +25,7 @@ internal sealed class RevisionAgeTracker(TimeSpan retention)
         }
         while (_samples.TryPeek(out (TimeSpan At, long Revision) oldestSample) && now - oldestSample.At >= retention)
         {
-            ExpiredRevision = Math.Max(ExpiredRevision, oldestSample.Revision);
+            NewestExpiredRevision = Math.Max(NewestExpiredRevision, oldestSample.Revision);
             _samples.Dequeue();
         }
     }

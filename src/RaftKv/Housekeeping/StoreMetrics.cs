@@ -8,7 +8,7 @@ namespace RaftKv.Housekeeping;
 /// <summary>The metrics of one store, under the meter <c>RaftKv</c>. docs/operating/metrics.md describes each.</summary>
 internal sealed class StoreMetrics : IDisposable
 {
-    public const string Name = "RaftKv";
+    public const string MeterName = "RaftKv";
 
     private readonly Meter _meter;
 
@@ -16,7 +16,7 @@ internal sealed class StoreMetrics : IDisposable
         KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, Func<BackupStatus?> getBackupStatus,
         KeyValueStoreOptions options, NodeId self)
     {
-        _meter = new Meter(new MeterOptions(Name)
+        _meter = new Meter(new MeterOptions(MeterName)
         {
             Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", self.Value)],
         });
@@ -25,7 +25,7 @@ internal sealed class StoreMetrics : IDisposable
         _meter.CreateObservableGauge("raftkv.store.revision", () => machine.Store.Revision, "{revision}");
         _meter.CreateObservableGauge("raftkv.store.history", () => machine.Store.Revision - machine.Store.CompactedRevision, "{revision}");
         _meter.CreateObservableGauge("raftkv.watches", () => watches.WatchCount, "{watch}");
-        _meter.CreateObservableCounter("raftkv.watch.reads", () => watches.ReadCount, "{read}");
+        _meter.CreateObservableCounter("raftkv.watch.reads", () => watches.HistoryReadCount, "{read}");
         _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Alarms.Count, "{alarm}");
         _meter.CreateObservableCounter("raftkv.lease.expired", leasesExpired, "{lease}");
         if (options.Backup is not null)

@@ -42,7 +42,7 @@ public sealed class StoreImage : IDisposable
         return LeaseRecord.ReadAll(_view).ConvertAll(lease => new ImageLease(
             lease.Id,
             TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLiveMillis),
-            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingMillisAt(clusterTime.MillisForLease(lease.Id))))));
+            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingMillisAt(clusterTime.MillisOnClockOfLease(lease.Id))))));
     }
 
     /// <summary>Lists the active alarms.</summary>

@@ -27,7 +27,7 @@ public sealed class StoreLoad : IDisposable
     private const int BatchVersionsMax = 50_000;
 
     // The version of all imported leases and records. It is a constant, so that it is the same on all members. The source's log index is irrelevant.
-    private const long ImportedVersion = 1;
+    private const long LeaseAndRecordVersion = 1;
 
     private readonly MvccStore _store;
     private readonly int _format;
@@ -46,7 +46,7 @@ public sealed class StoreLoad : IDisposable
         _store = MvccStore.Open(
             directory, new MvccOptions { CacheBytes = cacheBytes, CheckpointBytes = long.MaxValue / 4, SettledBytesMax = long.MaxValue });
         (_batch, _runner) = BeginBatch();
-        _batch.RaiseFormat(MachineFormat.StoreFormat(format));
+        _batch.RaiseFormat(MachineFormat.StoreFileFormatFor(format));
     }
 
     /// <summary>The latest revision that was loaded.</summary>
@@ -126,7 +126,7 @@ public sealed class StoreLoad : IDisposable
         Run(at, new WriteBlobsCommand(
         [
             .. leases.Select(lease => new BlobChange(BlobNames.Lease(lease.Id), new LeaseRecord(
-                (long)lease.TimeToLive.TotalMilliseconds, ImportedVersion, (long)lease.Remaining.TotalMilliseconds).Encode())),
+                (long)lease.TimeToLive.TotalMilliseconds, LeaseAndRecordVersion, (long)lease.Remaining.TotalMilliseconds).Encode())),
         ]));
     }
 
@@ -140,7 +140,8 @@ public sealed class StoreLoad : IDisposable
 
     /// <summary>Replays an entry that changes a record. Before the first entry, it loads an existing record.</summary>
     public void SetRecord(LogPosition at, string name, ReadOnlySpan<byte> value) =>
-        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Record(KeyRange.ToUtf8(name)), StoredRecordTable.Encode(value, ImportedVersion))]));
+        Run(at, new WriteBlobsCommand(
+            [new BlobChange(BlobNames.Record(KeyRange.ToUtf8(name)), StoredRecordTable.Encode(value, LeaseAndRecordVersion))]));
 
     /// <summary>Marks the point after which entries might not be committed.</summary>
     /// <param name="at">The position of the last committed entry.</param>

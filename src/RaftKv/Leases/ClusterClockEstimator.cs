@@ -11,7 +11,7 @@ internal sealed class ClusterClockEstimator
     private long _readingLogIndex = -1;
 
     /// <summary>The cluster's clock minus this process's <see cref="LocalLeaseClock"/>.</summary>
-    public ClusterTime Offset { get; private set; }
+    public ClusterTime OffsetFromLocalClock { get; private set; }
 
     /// <summary>Records a time that the cluster's clock has reached.</summary>
     /// <param name="index">The log entry of the reading that the time was counted from.</param>
@@ -22,8 +22,9 @@ internal sealed class ClusterClockEstimator
         ClusterTime offset = clusterTime - now;
         // A newer reading replaces the estimate even if it is behind, because the leader has based deadlines on that reading.
         if (index > _readingLogIndex)
-            (_readingLogIndex, Offset) = (index, offset);
+            (_readingLogIndex, OffsetFromLocalClock) = (index, offset);
         else if (index == _readingLogIndex)
-            Offset = new ClusterTime(Math.Max(Offset.UptimeMillis, offset.UptimeMillis), Math.Max(Offset.TotalMillis, offset.TotalMillis));
+            OffsetFromLocalClock = new ClusterTime(
+                Math.Max(OffsetFromLocalClock.UptimeMillis, offset.UptimeMillis), Math.Max(OffsetFromLocalClock.TotalMillis, offset.TotalMillis));
     }
 }

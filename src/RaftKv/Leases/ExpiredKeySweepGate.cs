@@ -19,12 +19,13 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     private readonly Lock _lock = new();
     private Task? _confirmationAttempt;
     private long _lastTickAt = node.Time.GetTimestamp();
-    private long _pauseCount;
-    private volatile TermAndPauseCount? _confirmedPeriod;
+    private long _processPauseCount;
+    private volatile TermAndPauseCount? _sweepConfirmedPeriod;
     private volatile bool _hasLocalReadWaited;
 
     /// <summary>Whether a request that begins now need not wait.</summary>
-    public bool IsOpen => !WasProcessPaused && _confirmedPeriod is { } confirmedPeriod && confirmedPeriod.PauseCount == Volatile.Read(ref _pauseCount)
+    public bool IsOpen => !WasProcessPaused && _sweepConfirmedPeriod is { } confirmedPeriod
+        && confirmedPeriod.PauseCount == Volatile.Read(ref _processPauseCount)
         && node.Status.Raft is var raftStatus && raftStatus.Leader != NodeId.None && raftStatus.Term == confirmedPeriod.Term;
 
     private bool WasProcessPaused => node.Time.GetElapsedTime(Volatile.Read(ref _lastTickAt)) > ProcessPauseThreshold;
@@ -33,7 +34,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     public void Tick()
     {
         if (WasProcessPaused)
-            Interlocked.Increment(ref _pauseCount);
+            Interlocked.Increment(ref _processPauseCount);
         Volatile.Write(ref _lastTickAt, node.Time.GetTimestamp());
     }
 
@@ -55,25 +56,25 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     {
         await node.WaitUntilOpenAsync(cancellationToken).InPlace();
         if (IsSoleVoter() && HasExpiringKeys())
-            await Task.WhenAny(StartOrJoinAttempt(out _)).WaitAsync(cancellationToken).InPlace();
+            await Task.WhenAny(StartOrJoinConfirmation(out _)).WaitAsync(cancellationToken).InPlace();
         _hasLocalReadWaited = true;
     }
 
     /// <summary>Whether a serializable read must call <see cref="WaitIfSoleVoterAsync"/>.</summary>
-    public bool DelaysLocalRead() => !node.IsOpen || (_confirmedPeriod is null && !_hasLocalReadWaited && IsSoleVoter());
+    public bool DelaysLocalRead() => !node.IsOpen || (_sweepConfirmedPeriod is null && !_hasLocalReadWaited && IsSoleVoter());
 
     private async ValueTask WaitAsync(StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
         if (IsOpen)
             return;
-        Task attempt = StartOrJoinAttempt(out bool isNewAttempt);
+        Task attempt = StartOrJoinConfirmation(out bool isNewAttempt);
         if (!isNewAttempt)
         {
             // An earlier attempt may fail while this call has time left, or may predate the outage. The next attempt decides in those cases.
             await deadline.WithDeadline(new ValueTask(Task.WhenAny(attempt).WaitAsync(cancellationToken))).InPlace();
             if (IsOpen)
                 return;
-            attempt = StartOrJoinAttempt(out _);
+            attempt = StartOrJoinConfirmation(out _);
         }
         await deadline.WithDeadline(new ValueTask(attempt.WaitAsync(cancellationToken))).InPlace();
     }
@@ -89,10 +90,10 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
 
     private bool IsSoleVoter() => node.Status is var status && status.Raft.Configuration.Voters is [var voter] && voter == status.NodeId;
 
-    private bool HasExpiringKeys() => reader.Read(static view => view.ListBlobs(BlobNames.ExpiryLeasePrefix.Span, default, 1).Count > 0);
+    private bool HasExpiringKeys() => reader.Read(static view => view.ListBlobs(BlobNames.TtlLeasePrefix.Span, default, 1).Count > 0);
 
     // Concurrent requests share one attempt.
-    private Task StartOrJoinAttempt(out bool isNewAttempt)
+    private Task StartOrJoinConfirmation(out bool isNewAttempt)
     {
         TaskCompletionSource attempt = new();
         lock (_lock)
@@ -119,7 +120,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         StoreCallDeadline deadline = node.CallTimeout.StartDeadline();
         await reader.ReadBarrierAsync(CancellationToken.None).InPlace();
         Tick();
-        TermAndPauseCount period = new(node.Status.Raft.Term, Volatile.Read(ref _pauseCount));
+        TermAndPauseCount period = new(node.Status.Raft.Term, Volatile.Read(ref _processPauseCount));
         try
         {
             // The leader delays its response for the reserved ID TtlLeaseIdRange.FirstId until the expired keys are deleted.
@@ -135,7 +136,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
             string message = $"The leader did not confirm that expired keys are deleted ({failure.Error}); nothing was changed. Try again.";
             throw new RaftKvException(message, WriteOutcome.NotApplied, failure.LeaderHint, failure) { Error = failure.Error };
         }
-        _confirmedPeriod = period;
+        _sweepConfirmedPeriod = period;
     }
 
     // A time without a leader change or a pause.

@@ -1,7 +1,7 @@
 namespace RaftKv.Leases;
 
 /// <summary>The result of a request about a lease.</summary>
-internal enum LeaseOutcome : byte
+internal enum LeaseRequestOutcome : byte
 {
     /// <summary>The member is not the leader, so the request must be sent again.</summary>
     Retry = 0,
@@ -14,4 +14,4 @@ internal enum LeaseOutcome : byte
 }
 
 /// <summary>The leader's response about one lease. Times are in milliseconds.</summary>
-internal readonly record struct LeaderLeaseResponse(LeaseOutcome Outcome, long TimeToLiveMillis, long RemainingMillis);
+internal readonly record struct LeaderLeaseResponse(LeaseRequestOutcome Outcome, long TimeToLiveMillis, long RemainingMillis);

@@ -17,13 +17,13 @@ internal sealed class LeaderLeaseTracker
     private const int ExpiriesPerEntryMax = 1000;
 
     // How many passes a new leader waits for the wall clocks of voters that do not respond.
-    private const int PollTicksMax = 3;
+    private const int WallClockWaitTicksMax = 3;
 
     // A shorter downtime is ignored, because rounding and latency can cause it.
     private const long DowntimeMillisMin = 50;
 
     private readonly LocalLeaseClock _localClock;
-    private readonly LeaseTable _table = new();
+    private readonly LeaderLeaseTable _table = new();
     private readonly UnusedLeaseTracker _unusedLeases;
     private readonly VoterWallClockTracker _wallClocks;
     private readonly List<LeaseCall> _unloggedRenewals = [];
@@ -34,7 +34,7 @@ internal sealed class LeaderLeaseTracker
     private long _clockLoggedAt;
 
     private long _downtimeMillis;
-    private int _pollTicksLeft;
+    private int _wallClockWaitTicksLeft;
     private bool _awaitsQuorum;
     private long? _sweepCutoffTime;
     private LeaseLogBatch? _batchInFlight;
@@ -47,7 +47,7 @@ internal sealed class LeaderLeaseTracker
     /// <param name="offset">The cluster's clock minus the local time.</param>
     /// <param name="hasClusterClock">Whether the format with the cluster's clock is active.</param>
     public LeaderLeaseTracker(
-        LocalLeaseClock localClock, List<LeaseChange> leases, ClockReading lastReading, ClusterTime offset, bool hasClusterClock)
+        LocalLeaseClock localClock, List<LeaseChange> leases, ClusterClockReading lastReading, ClusterTime offset, bool hasClusterClock)
     {
         (_localClock, _clusterClockOffset, _clockLoggedAt) = (localClock, offset, lastReading.Time.TotalMillis - offset.TotalMillis);
         _wallClocks = new VoterWallClockTracker(lastReading, offset.TotalMillis);
@@ -55,12 +55,12 @@ internal sealed class LeaderLeaseTracker
             _table.EnableClusterClock();
         _unusedLeases = new UnusedLeaseTracker(_table);
         Apply(leases, isInherited: true);
-        _awaitsQuorum = leases.Exists(static lease => TtlLeaseIdRange.Contains(lease.Id) && lease.Record?.Deadline is not null);
-        (_pollTicksLeft, IsSweepComplete) = _awaitsQuorum ? (PollTicksMax, false) : (0, true);
+        _awaitsQuorum = leases.Exists(static lease => TtlLeaseIdRange.Contains(lease.Id) && lease.Record?.DeadlineClusterMillis is not null);
+        (_wallClockWaitTicksLeft, IsExpiredKeySweepComplete) = _awaitsQuorum ? (WallClockWaitTicksMax, false) : (0, true);
     }
 
     /// <summary>Whether the keys that expired before this term or the last sweep are deleted, or deleting them has failed.</summary>
-    public bool IsSweepComplete { get; private set; }
+    public bool IsExpiredKeySweepComplete { get; private set; }
 
     /// <summary>Whether this leader must poll the voters, to send them the cluster's clock and to sample their wall clocks.</summary>
     public bool NeedsWallClockPolling => _table is { HasClusterClock: true, Count: > 0 };
@@ -75,7 +75,7 @@ internal sealed class LeaderLeaseTracker
     /// stored readings from which downtime is computed.
     /// </summary>
     public bool HasChangesToLog =>
-        !_awaitsQuorum && _localClock.Now() is var now && (_unloggedRenewals.Count > 0 || _table.IsDue(now) || IsClockLogDue(now));
+        !_awaitsQuorum && _localClock.Now() is var now && (_unloggedRenewals.Count > 0 || _table.HasDueLease(now) || IsClockLogDue(now));
 
     public void Apply(IReadOnlyList<LeaseChange> changes, bool isInherited = false)
     {
@@ -83,7 +83,7 @@ internal sealed class LeaderLeaseTracker
         foreach (LeaseChange change in changes)
         {
             _table.Apply(change, now, now + _clusterClockOffset, isInherited);
-            _unusedLeases.Add(change.Id);
+            _unusedLeases.AddCandidate(change.Id);
         }
     }
 
@@ -91,7 +91,7 @@ internal sealed class LeaderLeaseTracker
     public void OnKeysDetached(IReadOnlyCollection<long> leaseIds)
     {
         foreach (long leaseId in leaseIds)
-            _unusedLeases.Add(leaseId);
+            _unusedLeases.AddCandidate(leaseId);
     }
 
     /// <summary>Notes that the format with the cluster's clock is active.</summary>
@@ -105,16 +105,16 @@ internal sealed class LeaderLeaseTracker
     {
         if (!NeedsWallClockPolling)
             _wallClocks.Clear();
-        _pollTicksLeft = Math.Max(0, _pollTicksLeft - 1);
-        _awaitsQuorum &= _pollTicksLeft > 0;
+        _wallClockWaitTicksLeft = Math.Max(0, _wallClockWaitTicksLeft - 1);
+        _awaitsQuorum &= _wallClockWaitTicksLeft > 0;
     }
 
     /// <summary>Records a member's wall clock, and counts the downtime that a quorum now agrees on.</summary>
     public void AddWallClockSample(NodeId member, long wallMillis, long requestedAt, NodeId[] voters)
     {
         _wallClocks.AddSample(member, wallMillis, requestedAt, _localClock.Now().TotalMillis, voters);
-        _awaitsQuorum &= !_wallClocks.HasQuorum;
-        _pollTicksLeft = _wallClocks.IsDowntimeFinal ? 0 : _pollTicksLeft;
+        _awaitsQuorum &= !_wallClocks.HasQuorumResponded;
+        _wallClockWaitTicksLeft = _wallClocks.IsDowntimeFinal ? 0 : _wallClockWaitTicksLeft;
         long extraDowntimeMillis = _wallClocks.DowntimeMillis - _downtimeMillis;
         if (extraDowntimeMillis < DowntimeMillisMin)
             return;
@@ -124,52 +124,55 @@ internal sealed class LeaderLeaseTracker
         if (!_hasLoggedClock)
             (_clusterClockOffset, _clockLoggedAt) =
                 (_clusterClockOffset + new ClusterTime(0, extraDowntimeMillis), _clockLoggedAt - extraDowntimeMillis);
-        foreach (LeaseEntry entry in _table.Entries.Where(static entry => entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }))
+        foreach (LeaderLeaseEntry entry in _table.Entries.Where(static entry => entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }))
         {
-            entry.ShortenDeadline(entry.Deadline - extraDowntimeMillis);
-            entry.NeedsLogging |= _hasLoggedClock;
+            entry.ShortenDeadline(entry.DeadlineLocalMillis - extraDowntimeMillis);
+            entry.MustLogDeadline |= _hasLoggedClock;
             _table.Schedule(entry);
         }
     }
 
     /// <summary>Starts another sweep if keys are overdue, as after a pause of this process. A store that cannot write starts none.</summary>
-    public void BeginSweep()
+    public void BeginExpiredKeySweep()
     {
         long now = _localClock.Now().TotalMillis;
-        if (IsSweepComplete && !_hasLoggingFailed && (_batchInFlight?.ExpiringLeases.Count > 0 || _table.HasExpiringKeysDue(now)))
-            (IsSweepComplete, _sweepCutoffTime) = (false, now);
+        if (IsExpiredKeySweepComplete && !_hasLoggingFailed && (_batchInFlight?.ExpiringLeases.Count > 0 || _table.HasExpiringKeysDue(now)))
+            (IsExpiredKeySweepComplete, _sweepCutoffTime) = (false, now);
     }
 
-    /// <summary>Returns true once, when <see cref="IsSweepComplete"/> becomes true.</summary>
-    public bool TryCompleteSweep()
+    /// <summary>Returns true once, when <see cref="IsExpiredKeySweepComplete"/> becomes true.</summary>
+    public bool TryCompleteExpiredKeySweep()
     {
-        if (IsSweepComplete || _pollTicksLeft > 0 || _batchInFlight is not null)
+        if (IsExpiredKeySweepComplete || _wallClockWaitTicksLeft > 0 || _batchInFlight is not null)
             return false;
         _sweepCutoffTime ??= _localClock.Now().TotalMillis;
-        return IsSweepComplete = !_table.HasExpiringKeysDue(_sweepCutoffTime.Value);
+        return IsExpiredKeySweepComplete = !_table.HasExpiringKeysDue(_sweepCutoffTime.Value);
     }
 
     /// <summary>Whether a request must wait, because its lease may be about to expire. A renewal must not revive keys after downtime.</summary>
-    public bool MustWait(long leaseId) => leaseId == TtlLeaseIdRange.FirstId
-        ? !IsSweepComplete
+    public bool MustDeferRequest(long leaseId) => leaseId == TtlLeaseIdRange.FirstId
+        ? !IsExpiredKeySweepComplete
         : _table.Find(leaseId) is { } entry
-            && (entry.IsExpiring || (!IsSweepComplete && entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }));
+            && (entry.IsExpiryProposed || (!IsExpiredKeySweepComplete && entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }));
 
     /// <summary>Renews a lease. Returns false if the renewal needs a log entry; the call is then part of a later batch.</summary>
     public bool TryRenew(LeaseCall call)
     {
-        if (_table.Find(call.Id) is not { } entry)
+        if (_table.Find(call.LeaseId) is not { } entry)
             return true;
-        entry.Renew(_localClock.Now().MillisForLease(entry.Id));
-        if (entry.LoggedDeadline == LeaseEntry.NoDeadline ? CanRenewUnlogged(entry) : entry.Deadline <= entry.LoggedDeadline)
+        entry.Renew(_localClock.Now().MillisOnClockOfLease(entry.Id));
+        if (entry.LoggedDeadlineLocalMillis == LeaderLeaseEntry.NoDeadline
+            ? CanRenewUnlogged(entry)
+            : entry.DeadlineLocalMillis <= entry.LoggedDeadlineLocalMillis)
             return true;
         _unloggedRenewals.Add(call);
         return false;
     }
 
     public LeaderLeaseResponse CreateResponse(long leaseId) => _table.Find(leaseId) is { } entry
-        ? new LeaderLeaseResponse(LeaseOutcome.Alive, entry.TimeToLiveMillis, Math.Max(0, entry.Deadline - _localClock.Now().MillisForLease(leaseId)))
-        : new LeaderLeaseResponse(LeaseOutcome.NotFound, 0, 0);
+        ? new LeaderLeaseResponse(LeaseRequestOutcome.Alive, entry.TimeToLiveMillis, Math.Max(
+            0, entry.DeadlineLocalMillis - _localClock.Now().MillisOnClockOfLease(leaseId)))
+        : new LeaderLeaseResponse(LeaseRequestOutcome.NotFound, 0, 0);
 
     /// <summary>
     /// Schedules logging of the clock, and of a deadline for each lease that has none in the log, because this member is about to stop.
@@ -179,32 +182,33 @@ internal sealed class LeaderLeaseTracker
         if (_isStopping)
             return;
         (_isStopping, _clockLoggedAt) = (true, _localClock.Now().TotalMillis - ClockLogIntervalMillis);
-        foreach (LeaseEntry entry in _table.Entries.Where(static entry => entry.LoggedDeadline == LeaseEntry.NoDeadline))
+        foreach (LeaderLeaseEntry entry in _table.Entries.Where(static entry => entry.LoggedDeadlineLocalMillis == LeaderLeaseEntry.NoDeadline))
         {
-            entry.NeedsLogging = true;
+            entry.MustLogDeadline = true;
             _table.Schedule(entry);
         }
     }
 
     /// <summary>Ends the term. Returns the renewals that were not logged, and the leases whose deadlines the log may lack.</summary>
-    public (List<LeaseCall> Unlogged, LeaseEntry[] Held) EndTerm() =>
-        (_unloggedRenewals, [.. _table.Entries.Where(entry => entry.LoggedDeadline == LeaseEntry.NoDeadline || entry.NeedsLogging || _isStopping)]);
+    public (List<LeaseCall> Unlogged, LeaderLeaseEntry[] Held) EndTerm() =>
+        (_unloggedRenewals, [.. _table.Entries.Where(
+            entry => entry.LoggedDeadlineLocalMillis == LeaderLeaseEntry.NoDeadline || entry.MustLogDeadline || _isStopping)]);
 
     /// <summary>Applies the previous leader's remaining times, as of a local time. They are final unless this leader has renewed the lease.</summary>
     public void ApplyHandover(List<LeaseRemainingTime> remainingTimes, ClusterTime receivedAt)
     {
         foreach (LeaseRemainingTime remainingTime in remainingTimes)
         {
-            if (_table.Find(remainingTime.LeaseId) is { IsInherited: true } entry && entry.GrantIndex == remainingTime.GrantIndex)
+            if (_table.Find(remainingTime.LeaseId) is { IsUnrenewedFromEarlierTerm: true } entry && entry.GrantLogIndex == remainingTime.GrantIndex)
             {
-                entry.ShortenDeadline(receivedAt.MillisForLease(entry.Id) + remainingTime.RemainingMillis);
+                entry.ShortenDeadline(receivedAt.MillisOnClockOfLease(entry.Id) + remainingTime.RemainingMillis);
                 _table.Schedule(entry);
             }
         }
     }
 
-    /// <summary>Collects the next log entry. <see cref="CompleteBatch"/> must follow before the next call.</summary>
-    public LeaseLogBatch CollectBatch(int leasesMax)
+    /// <summary>Collects the next log entry. <see cref="CompleteLogBatch"/> must follow before the next call.</summary>
+    public LeaseLogBatch CollectLogBatch(int leasesMax)
     {
         ClusterTime now = _localClock.Now();
         LeaseLogBatch batch = new();
@@ -212,9 +216,9 @@ internal sealed class LeaderLeaseTracker
         {
             LeaseCall call = _unloggedRenewals[batch.WaitingRenewals.Count];
             batch.WaitingRenewals.Add(call);
-            if (_table.Find(call.Id) is { } entry && !batch.LoggedDeadlines.ContainsKey(entry))
+            if (_table.Find(call.LeaseId) is { } entry && !batch.LoggedDeadlines.ContainsKey(entry))
             {
-                AddDeadlineToBatch(batch, entry, now.MillisForLease(entry.Id), omitsDeadline: CanRenewUnlogged(entry)
+                AddDeadlineToBatch(batch, entry, now.MillisOnClockOfLease(entry.Id), omitsDeadline: CanRenewUnlogged(entry)
                     && (entry.IsRenewedOften || !_table.HasClusterClock));
             }
         }
@@ -222,16 +226,16 @@ internal sealed class LeaderLeaseTracker
         while (batch.RemainingTimes.Count < leasesMax && batch.ExpiringLeases.Count < ExpiriesPerEntryMax && _table.TakeDueLease(now) is { } dueLease)
         {
             if (!batch.LoggedDeadlines.ContainsKey(dueLease))
-                AddDueLeaseToBatch(batch, dueLease, now.MillisForLease(dueLease.Id));
+                AddDueLeaseToBatch(batch, dueLease, now.MillisOnClockOfLease(dueLease.Id));
         }
         if (_table.HasClusterClock && (batch.RemainingTimes.Count > 0 || IsClockLogDue(now)))
         {
-            batch.ClockReading = new ClockReading(now + _clusterClockOffset, _wallClocks.TakeReadings(now.TotalMillis));
+            batch.ClockReading = new ClusterClockReading(now + _clusterClockOffset, _wallClocks.TakeReadings(now.TotalMillis));
             (_hasLoggedClock, _clockLoggedAt) = (true, now.TotalMillis);
             // Remove unused leases along with a clock reading. The clock is logged regularly as long as any lease of expiring keys exists.
             while (batch.RemainingTimes.Count + batch.UnusedLeaseRemovals.Count < leasesMax
                 && _unusedLeases.TakeIdleLease(now.TotalMillis) is { } idleLease)
-                batch.UnusedLeaseRemovals.Add(new LeaseRemainingTime(idleLease.Id, idleLease.GrantIndex, LeaseRemainingTime.UnusedLeaseMarker));
+                batch.UnusedLeaseRemovals.Add(new LeaseRemainingTime(idleLease.Id, idleLease.GrantLogIndex, LeaseRemainingTime.UnusedLeaseMarker));
         }
         _batchInFlight = batch;
         return batch;
@@ -240,48 +244,48 @@ internal sealed class LeaderLeaseTracker
     /// <summary>
     /// Handles the result of a batch. A batch that is not confirmed may still be applied, so its leases are retried at a later pass.
     /// </summary>
-    public void CompleteBatch(LeaseLogBatch batch, bool isApplied)
+    public void CompleteLogBatch(LeaseLogBatch batch, bool isApplied)
     {
         ClusterTime now = _localClock.Now();
         (_batchInFlight, _hasLoggingFailed) = (null, !isApplied);
         // If the log write failed, stop delaying requests: a store that cannot write must still serve reads.
-        IsSweepComplete |= !isApplied;
+        IsExpiredKeySweepComplete |= !isApplied;
         if (!isApplied)
-            batch.UnusedLeaseRemovals.ForEach(reading => _unusedLeases.Add(reading.LeaseId));
-        foreach (LeaseEntry entry in batch.ExpiringLeases.Where(entry => _table.Find(entry.Id) == entry))
-            _table.Schedule(entry, notBefore: now.MillisForLease(entry.Id) + LocalLeaseClock.TickMillis);
-        foreach ((LeaseEntry entry, long loggedDeadline) in batch.LoggedDeadlines)
+            batch.UnusedLeaseRemovals.ForEach(reading => _unusedLeases.AddCandidate(reading.LeaseId));
+        foreach (LeaderLeaseEntry entry in batch.ExpiringLeases.Where(entry => _table.Find(entry.Id) == entry))
+            _table.Schedule(entry, notBefore: now.MillisOnClockOfLease(entry.Id) + LocalLeaseClock.TickMillis);
+        foreach ((LeaderLeaseEntry entry, long loggedDeadline) in batch.LoggedDeadlines)
         {
             if (_table.Find(entry.Id) != entry)
                 continue;
             if (isApplied)
                 _table.SetLoggedDeadline(entry, loggedDeadline);
-            entry.NeedsLogging |= !isApplied || (_isStopping && loggedDeadline == LeaseEntry.NoDeadline);
-            _table.Schedule(entry, notBefore: isApplied ? long.MinValue : now.MillisForLease(entry.Id) + LocalLeaseClock.TickMillis);
+            entry.MustLogDeadline |= !isApplied || (_isStopping && loggedDeadline == LeaderLeaseEntry.NoDeadline);
+            _table.Schedule(entry, notBefore: isApplied ? long.MinValue : now.MillisOnClockOfLease(entry.Id) + LocalLeaseClock.TickMillis);
         }
     }
 
     // Whether a lease may be renewed without a logged deadline. A lease of expiring keys may not, because downtime is subtracted from its deadline.
-    private bool CanRenewUnlogged(LeaseEntry entry) => !_isStopping && !(entry.ExpiresDuringDowntime && _table.HasClusterClock);
+    private bool CanRenewUnlogged(LeaderLeaseEntry entry) => !_isStopping && !(entry.ExpiresDuringDowntime && _table.HasClusterClock);
 
     private bool IsClockLogDue(ClusterTime now) =>
         _table is { HasClusterClock: true, LoggedDeadlineCount: > 0 }
             && (now.TotalMillis - _clockLoggedAt >= ClockLogIntervalMillis || _wallClocks.HasUnloggedChange);
 
-    private void AddDueLeaseToBatch(LeaseLogBatch batch, LeaseEntry entry, long now)
+    private void AddDueLeaseToBatch(LeaseLogBatch batch, LeaderLeaseEntry entry, long now)
     {
-        if (entry.Deadline > now)
+        if (entry.DeadlineLocalMillis > now)
         {
-            if (entry.NextActionAt(_table.HasClusterClock) <= now)
+            if (entry.NextLogOrExpiryTime(_table.HasClusterClock) <= now)
                 AddDeadlineToBatch(batch, entry, now, omitsDeadline: false);
             else
                 _table.Schedule(entry);
         }
         else if (_localClock.MayExpireLeases || entry.ExpiresDuringDowntime)
         {
-            entry.IsExpiring = true;
+            entry.IsExpiryProposed = true;
             batch.ExpiringLeases.Add(entry);
-            batch.RemainingTimes.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, 0));
+            batch.RemainingTimes.Add(new LeaseRemainingTime(entry.Id, entry.GrantLogIndex, 0));
         }
         else
         {
@@ -289,14 +293,16 @@ internal sealed class LeaderLeaseTracker
         }
     }
 
-    private void AddDeadlineToBatch(LeaseLogBatch batch, LeaseEntry entry, long now, bool omitsDeadline)
+    private void AddDeadlineToBatch(LeaseLogBatch batch, LeaderLeaseEntry entry, long now, bool omitsDeadline)
     {
-        long deadline = Math.Max(now + 1, entry.Deadline + (_table.HasClusterClock && !entry.IsInherited ? entry.SlackMillis : 0));
-        long loggedDeadline = omitsDeadline ? LeaseEntry.NoDeadline : deadline;
-        batch.RemainingTimes.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, omitsDeadline ? LeaseRemainingTime.NoDeadline : deadline - now));
+        long deadline = Math.Max(
+            now + 1, entry.DeadlineLocalMillis + (_table.HasClusterClock && !entry.IsUnrenewedFromEarlierTerm ? entry.LoggedDeadlineSlackMillis : 0));
+        long loggedDeadline = omitsDeadline ? LeaderLeaseEntry.NoDeadline : deadline;
+        batch.RemainingTimes.Add(
+            new LeaseRemainingTime(entry.Id, entry.GrantLogIndex, omitsDeadline ? LeaseRemainingTime.NoDeadline : deadline - now));
         batch.LoggedDeadlines.Add(entry, loggedDeadline);
         entry.MarkLogged(now);
         // Until the write is confirmed, the log may have the old or the new deadline, so assume the earlier one.
-        _table.SetLoggedDeadline(entry, Math.Min(entry.LoggedDeadline, loggedDeadline));
+        _table.SetLoggedDeadline(entry, Math.Min(entry.LoggedDeadlineLocalMillis, loggedDeadline));
     }
 }

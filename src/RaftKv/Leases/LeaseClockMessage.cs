@@ -33,7 +33,7 @@ internal abstract record LeaseClockMessage(long Term)
         return reader.IsFullyRead ? message : null;
     }
 
-    public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>
+    public ReadOnlyMemory<byte> Encode() => FieldWriter.MeasureAndWrite(writer =>
     {
         writer.WriteByte(Version);
         writer.WriteByte(this switch { WallClockRequest => WallClockRequestKind, WallClockResponse => WallClockResponseKind, _ => HandoverKind });

@@ -9,7 +9,7 @@ namespace RaftKv.Leases;
 /// </summary>
 /// <param name="term">The term in which this member led.</param>
 /// <param name="leases">The leases.</param>
-internal sealed class LeaseDeadlineHandover(Term term, LeaseEntry[] leases)
+internal sealed class LeaseDeadlineHandover(Term term, LeaderLeaseEntry[] leases)
 {
     private const int LeasesPerDatagram = 1024;
     private const int DatagramsPerTick = 32;
@@ -17,13 +17,13 @@ internal sealed class LeaseDeadlineHandover(Term term, LeaseEntry[] leases)
     // Datagrams can be lost, and a repeated one does no harm.
     private const int SendRoundCount = 3;
 
-    private int _nextIndex;
+    private int _nextLeaseIndex;
     private int _completedRounds;
 
     /// <summary>The only term whose leader may use the deadlines. A leader in between could have renewed the leases.</summary>
     public long NextTerm => term.Value + 1;
 
-    public bool HasBegun => _nextIndex + _completedRounds > 0;
+    public bool HasBegun => _nextLeaseIndex + _completedRounds > 0;
 
     public bool IsFirstRoundSent => _completedRounds > 0;
 
@@ -33,16 +33,17 @@ internal sealed class LeaseDeadlineHandover(Term term, LeaseEntry[] leases)
     public List<LeaseClockMessage> NextDatagrams(ClusterTime now)
     {
         List<LeaseClockMessage> messages = [];
-        while (messages.Count < DatagramsPerTick && _nextIndex < leases.Length)
+        while (messages.Count < DatagramsPerTick && _nextLeaseIndex < leases.Length)
         {
             List<LeaseRemainingTime> remainingTimes = [];
-            foreach (LeaseEntry entry in leases.AsSpan(_nextIndex, Math.Min(LeasesPerDatagram, leases.Length - _nextIndex)))
-                remainingTimes.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, Math.Max(0, entry.Deadline - now.MillisForLease(entry.Id))));
-            _nextIndex += remainingTimes.Count;
+            foreach (LeaderLeaseEntry entry in leases.AsSpan(_nextLeaseIndex, Math.Min(LeasesPerDatagram, leases.Length - _nextLeaseIndex)))
+                remainingTimes.Add(new LeaseRemainingTime(
+                    entry.Id, entry.GrantLogIndex, Math.Max(0, entry.DeadlineLocalMillis - now.MillisOnClockOfLease(entry.Id))));
+            _nextLeaseIndex += remainingTimes.Count;
             messages.Add(new LeaseClockMessage.DeadlineHandover(NextTerm, remainingTimes));
         }
-        if (_nextIndex == leases.Length)
-            (_nextIndex, _completedRounds) = (0, _completedRounds + 1);
+        if (_nextLeaseIndex == leases.Length)
+            (_nextLeaseIndex, _completedRounds) = (0, _completedRounds + 1);
         return messages;
     }
 }

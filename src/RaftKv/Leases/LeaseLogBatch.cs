@@ -10,16 +10,16 @@ internal sealed class LeaseLogBatch
     /// <summary>The renewals to acknowledge once the entry is applied.</summary>
     public List<LeaseCall> WaitingRenewals { get; } = [];
 
-    /// <summary>What <see cref="LeaseEntry.LoggedDeadline"/> becomes once the entry is applied.</summary>
-    public Dictionary<LeaseEntry, long> LoggedDeadlines { get; } = [];
+    /// <summary>What <see cref="LeaderLeaseEntry.LoggedDeadlineLocalMillis"/> becomes once the entry is applied.</summary>
+    public Dictionary<LeaderLeaseEntry, long> LoggedDeadlines { get; } = [];
 
-    public List<LeaseEntry> ExpiringLeases { get; } = [];
+    public List<LeaderLeaseEntry> ExpiringLeases { get; } = [];
 
     /// <summary>Readings that remove a lease without keys. Only those whose lease has no keys on the leader are logged.</summary>
     public List<LeaseRemainingTime> UnusedLeaseRemovals { get; } = [];
 
     /// <summary>Null before the format with the cluster's clock is active.</summary>
-    public ClockReading? ClockReading { get; set; }
+    public ClusterClockReading? ClockReading { get; set; }
 
     public bool IsEmpty => RemainingTimes.Count == 0 && ClockReading is null;
 }

@@ -39,7 +39,7 @@ internal sealed class LeaseManager
 
     // Requests that wait for the leases to be loaded, or for the result of an expiry.
     private List<LeaseCall> _waitingCalls = [];
-    private List<LeaseCall> _unconfirmedCalls = [];
+    private List<LeaseCall> _callsAwaitingQuorum = [];
     private bool _isConfirmingLeadership;
     private bool _isProposalInFlight;
 
@@ -47,7 +47,7 @@ internal sealed class LeaseManager
     {
         (_node, _machine, _reader, _proposer) = (node, machine, reader, proposer);
         // At most 200 KB, so that other commands do not wait long.
-        _leasesPerBatchMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.BytesMax, 1, 8000);
+        _leasesPerBatchMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.EncodedBytesMax, 1, 8000);
         _localClock = new LocalLeaseClock(
             customLeaseTime ?? node.Time, customLeaseTime is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
     }
@@ -75,8 +75,8 @@ internal sealed class LeaseManager
         {
             if (LeadingTerm() is not { } term)
                 return false;
-            if (call.Id == TtlLeaseIdRange.FirstId)
-                _tracker?.BeginSweep();
+            if (call.LeaseId == TtlLeaseIdRange.FirstId)
+                _tracker?.BeginExpiredKeySweep();
             if (_tracker is null || _term != term)
                 _waitingCalls.Add(call);
             else
@@ -92,7 +92,7 @@ internal sealed class LeaseManager
         lock (_lock)
         {
             _localClock.Tick();
-            ObserveClock();
+            ObserveClusterClock();
             _tracker?.Tick();
         }
         StartDueWork(isTick: true);
@@ -103,7 +103,7 @@ internal sealed class LeaseManager
     {
         lock (_lock)
         {
-            ObserveClock();
+            ObserveClusterClock();
             if (_tracker is not null)
                 _tracker.Apply(changes);
             else if (_term is not null)
@@ -126,7 +126,8 @@ internal sealed class LeaseManager
             lock (_lock)
                 _clockEstimator.Observe(wallClockRequest.Index, wallClockRequest.Clock, _localClock.Now());
             _node.SendDatagram(
-                from, new LeaseClockMessage.WallClockResponse(wallClockRequest.Term, wallClockRequest.RequestedAt, _localClock.WallMillis).Encode());
+                from, new LeaseClockMessage.WallClockResponse(
+                    wallClockRequest.Term, wallClockRequest.RequestedAt, _localClock.WallClockUnixMillis).Encode());
             return;
         }
         if (IsTermNew())
@@ -174,7 +175,7 @@ internal sealed class LeaseManager
         }
     }
 
-    private Term? LeadingTerm() => _node.Status.LeadingTerm;
+    private Term? LeadingTerm() => _node.Status.TermIfLeader;
 
     private bool IsTermNew()
     {
@@ -182,7 +183,7 @@ internal sealed class LeaseManager
             return LeadingTerm() != _term;
     }
 
-    private ClusterClockRecord ObserveClock()
+    private ClusterClockRecord ObserveClusterClock()
     {
         ClusterClockRecord record = _machine.ClockRecord;
         if (_machine.IsOpen)
@@ -214,9 +215,9 @@ internal sealed class LeaseManager
                     tracker.EnableClusterClock();
                 if (tracker.NeedsWallClockPolling && (isTick || tracker.HasNoWallClockSamples))
                     messages = CreateWallClockRequests(tracker);
-                if (tracker.TryCompleteSweep())
+                if (tracker.TryCompleteExpiredKeySweep())
                     HandleWaitingCalls(tracker);
-                shouldConfirm = !_isConfirmingLeadership && _unconfirmedCalls.Count > 0;
+                shouldConfirm = !_isConfirmingLeadership && _callsAwaitingQuorum.Count > 0;
                 shouldPropose = !_isProposalInFlight && tracker.HasChangesToLog;
                 _isConfirmingLeadership |= shouldConfirm;
                 _isProposalInFlight |= shouldPropose;
@@ -243,10 +244,10 @@ internal sealed class LeaseManager
     // Returns the waiting requests, which must be sent again to the next leader.
     private List<LeaseCall> EndTerm()
     {
-        (List<LeaseCall> unloggedRenewals, LeaseEntry[] leasesToHandOver) = _tracker?.EndTerm() ?? ([], []);
-        List<LeaseCall> abortedCalls = [.. _waitingCalls, .. _unconfirmedCalls, .. unloggedRenewals];
+        (List<LeaseCall> unloggedRenewals, LeaderLeaseEntry[] leasesToHandOver) = _tracker?.EndTerm() ?? ([], []);
+        List<LeaseCall> abortedCalls = [.. _waitingCalls, .. _callsAwaitingQuorum, .. unloggedRenewals];
         _handover = leasesToHandOver.Length > 0 ? new LeaseDeadlineHandover(_term!.Value, leasesToHandOver) : null;
-        (_tracker, _bufferedUpdates, _waitingCalls, _unconfirmedCalls) = (null, [], [], []);
+        (_tracker, _bufferedUpdates, _waitingCalls, _callsAwaitingQuorum) = (null, [], [], []);
         return abortedCalls;
     }
 
@@ -263,7 +264,7 @@ internal sealed class LeaseManager
     private List<(NodeId, LeaseClockMessage)> CreateWallClockRequests(LeaderLeaseTracker tracker)
     {
         (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _localClock.Now().TotalMillis);
-        tracker.AddWallClockSample(self, _localClock.WallMillis, now, voters);
+        tracker.AddWallClockSample(self, _localClock.WallClockUnixMillis, now, voters);
         LeaseClockMessage wallClockRequest = new LeaseClockMessage.WallClockRequest(
             _term!.Value.Value, now, _machine.ClockRecord.Index, tracker.ClusterTime);
         return [.. voters.Where(voter => voter != self).Select(voter => (voter, wallClockRequest))];
@@ -281,8 +282,9 @@ internal sealed class LeaseManager
             {
                 if (_term != term || _tracker is not null)
                     return;
-                ClusterClockRecord lastClockRecord = ObserveClock();
-                LeaderLeaseTracker tracker = new(_localClock, storedLeases, lastClockRecord.Reading, _clockEstimator.Offset, HasClusterClock);
+                ClusterClockRecord lastClockRecord = ObserveClusterClock();
+                LeaderLeaseTracker tracker = new(
+                    _localClock, storedLeases, lastClockRecord.Reading, _clockEstimator.OffsetFromLocalClock, HasClusterClock);
                 _bufferedUpdates.ForEach(apply => apply(tracker));
                 (_tracker, _bufferedUpdates) = (tracker, []);
                 HandleWaitingCalls(tracker);
@@ -304,7 +306,7 @@ internal sealed class LeaseManager
         _waitingCalls = [];
         foreach (LeaseCall call in waitingCalls)
         {
-            if (!call.IsFinished)
+            if (!call.HasCallerStoppedWaiting)
                 Handle(call, tracker);
         }
     }
@@ -312,10 +314,10 @@ internal sealed class LeaseManager
     // A renewal restarts the time to live now, although it is acknowledged only after a quorum has confirmed the leadership.
     private void Handle(LeaseCall call, LeaderLeaseTracker tracker)
     {
-        if (tracker.MustWait(call.Id))
+        if (tracker.MustDeferRequest(call.LeaseId))
             _waitingCalls.Add(call);
         else if (!call.IsKeepAlive || tracker.TryRenew(call))
-            _unconfirmedCalls.Add(call);
+            _callsAwaitingQuorum.Add(call);
     }
 
     private async Task ConfirmCallsAsync()
@@ -327,7 +329,7 @@ internal sealed class LeaseManager
             Term? term;
             lock (_lock)
             {
-                (calls, _unconfirmedCalls, term) = (_unconfirmedCalls, [], _term);
+                (calls, _callsAwaitingQuorum, term) = (_callsAwaitingQuorum, [], _term);
                 if (calls.Count == 0)
                 {
                     _isConfirmingLeadership = false;
@@ -347,7 +349,7 @@ internal sealed class LeaseManager
         {
             LeaderLeaseTracker? tracker = term is not null && term == _term && term == LeadingTerm() ? _tracker : null;
             for (int i = 0; i < responses.Length && tracker is not null; i++)
-                responses[i] = tracker.CreateResponse(calls[i].Id);
+                responses[i] = tracker.CreateResponse(calls[i].LeaseId);
         }
         for (int i = 0; i < responses.Length; i++)
             calls[i].Complete(responses[i]);
@@ -363,7 +365,7 @@ internal sealed class LeaseManager
                 ExpiredCount += isApplied ? batch.ExpiringLeases.Count : 0;
                 if (tracker == _tracker)
                 {
-                    tracker.CompleteBatch(batch, isApplied);
+                    tracker.CompleteLogBatch(batch, isApplied);
                     HandleWaitingCalls(tracker);
                 }
             }
@@ -378,7 +380,7 @@ internal sealed class LeaseManager
         lock (_lock)
         {
             _isProposalInFlight = _tracker is { HasChangesToLog: true };
-            return _isProposalInFlight ? (_term!.Value, _tracker!, _tracker!.CollectBatch(_leasesPerBatchMax)) : null;
+            return _isProposalInFlight ? (_term!.Value, _tracker!, _tracker!.CollectLogBatch(_leasesPerBatchMax)) : null;
         }
     }
 
@@ -392,7 +394,7 @@ internal sealed class LeaseManager
             if (batch.UnusedLeaseRemovals.Count > 0)
                 _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(reading => view.HasKeysOfLease(reading.LeaseId)));
             RecordLeaseTimesCommand command = new(term.Value, [.. batch.RemainingTimes, .. batch.UnusedLeaseRemovals], batch.ClockReading);
-            return (await _proposer.ProposeOnceAsync(command).InPlace()).Status == StoreCommandStatus.Applied;
+            return (await _proposer.ProposeWithoutSessionAsync(command).InPlace()).Status == StoreCommandStatus.Applied;
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {

@@ -12,23 +12,24 @@ namespace RaftKv.Leases;
 internal static class LeaseMessageCodec
 {
     /// <summary>The maximum number of leases in a message. It fits a datagram even with the largest values.</summary>
-    public const int LeasesMax = 2048;
+    public const int LeasesPerMessageMax = 2048;
 
     private const byte Version = 1;
     private const byte RequestKind = 1;
     private const byte ResponseKind = 2;
 
-    public static ReadOnlyMemory<byte> EncodeRequest(long requestId, IReadOnlyList<LeaseCall> calls) => FieldWriter.Write(writer =>
+    public static ReadOnlyMemory<byte> EncodeRequest(long requestId, IReadOnlyList<LeaseCall> calls) => FieldWriter.MeasureAndWrite(writer =>
     {
         WriteHeader(writer, RequestKind, requestId, calls.Count);
         foreach (LeaseCall call in calls)
         {
-            writer.WriteInt64(call.Id);
+            writer.WriteInt64(call.LeaseId);
             writer.WriteFlag(call.IsKeepAlive);
         }
     });
 
-    public static ReadOnlyMemory<byte> EncodeResponse(long requestId, IReadOnlyList<LeaderLeaseResponse> responses) => FieldWriter.Write(writer =>
+    public static ReadOnlyMemory<byte> EncodeResponse(long requestId, IReadOnlyList<LeaderLeaseResponse> responses) => FieldWriter.MeasureAndWrite(
+        writer =>
     {
         WriteHeader(writer, ResponseKind, requestId, responses.Count);
         foreach (LeaderLeaseResponse response in responses)
@@ -46,7 +47,7 @@ internal static class LeaseMessageCodec
         bool isKnownVersion = reader.ReadByte() == Version;
         byte kind = reader.ReadByte();
         long requestId = reader.ReadInt64();
-        int count = reader.ReadCount(LeasesMax);
+        int count = reader.ReadCount(LeasesPerMessageMax);
         List<(long, bool)> requests = [];
         List<LeaderLeaseResponse> responses = [];
         for (int i = 0; i < count && !reader.HasFailed; i++)
@@ -55,7 +56,8 @@ internal static class LeaseMessageCodec
                 requests.Add((reader.ReadInt64(), reader.ReadFlag()));
             else
                 responses.Add(
-                    new LeaderLeaseResponse((LeaseOutcome)reader.ReadByte(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue)));
+                    new LeaderLeaseResponse(
+                        (LeaseRequestOutcome)reader.ReadByte(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue)));
         }
         if (!isKnownVersion || !reader.IsFullyRead || kind is not (RequestKind or ResponseKind))
             return default;

@@ -16,7 +16,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     private readonly Lock _lock = new();
     private readonly Queue<LocalLeaseCall> _pendingCalls = new();
     private readonly Dictionary<long, SentBatch> _batchesInFlight = [];
-    private readonly Dictionary<NodeId, (long Number, RemoteLeaseCallBatch Calls)[]> _incomingBatchesByMember = [];
+    private readonly Dictionary<NodeId, (long Number, ForwardedLeaseCallBatch Calls)[]> _incomingBatchesByMember = [];
     private readonly List<LocalLeaseCall> _unsentCalls = [];
 
     // Datagrams that were repeated, until their requests have timed out. On a slow link, every response arrives after the repetition.
@@ -128,14 +128,15 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
                 if (node.Time.GetElapsedTime(batch.SentAt, now) > timeout)
                     _resentBatches.Remove(requestId);
             }
-            while (_pendingCalls.TryPeek(out LocalLeaseCall? oldestCall) && (oldestCall.IsFinished || oldestCall.Deadline <= now))
+            while (_pendingCalls.TryPeek(out LocalLeaseCall? oldestCall)
+                && (oldestCall.HasCallerStoppedWaiting || oldestCall.DeadlineTimestamp <= now))
                 timedOutCalls.Add(_pendingCalls.Dequeue());
         }
         foreach (LocalLeaseCall call in timedOutCalls)
             call.Fail(TimeoutError());
         foreach (LocalLeaseCall call in callsToResend)
         {
-            if (!call.IsFinished && !manager.TryAccept(call))
+            if (!call.HasCallerStoppedWaiting && !manager.TryAccept(call))
                 Forward(call);
         }
         SendQueuedCalls();
@@ -164,10 +165,10 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             ReadOnlyMemory<byte> request;
             lock (_lock)
             {
-                _unsentCalls.RemoveAll(static call => call.IsFinished);
+                _unsentCalls.RemoveAll(static call => call.HasCallerStoppedWaiting);
                 if (_unsentCalls.Count == 0 || _batchesInFlight.Count >= BatchesInFlightMax)
                     return;
-                List<LocalLeaseCall> calls = _unsentCalls[..Math.Min(_unsentCalls.Count, LeaseMessageCodec.LeasesMax)];
+                List<LocalLeaseCall> calls = _unsentCalls[..Math.Min(_unsentCalls.Count, LeaseMessageCodec.LeasesPerMessageMax)];
                 _unsentCalls.RemoveRange(0, calls.Count);
                 _lastRequestId = (_lastRequestId ?? node.DrawNumber() >> 1) + 1;
                 _batchesInFlight.Add(_lastRequestId.Value, new SentBatch(calls, node.Time.GetTimestamp()));
@@ -180,12 +181,12 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     // Keeps only a sender's latest datagrams. It has few in flight, so it has already resent any older request that is still pending.
     private void HandleRequests(NodeId from, long requestId, List<(long Id, bool KeepsAlive)> requests)
     {
-        RemoteLeaseCallBatch calls = new(requests, responses => node.SendDatagram(from, LeaseMessageCodec.EncodeResponse(requestId, responses)));
+        ForwardedLeaseCallBatch calls = new(requests, responses => node.SendDatagram(from, LeaseMessageCodec.EncodeResponse(requestId, responses)));
         lock (_lock)
         {
-            if (!_incomingBatchesByMember.TryGetValue(from, out (long Number, RemoteLeaseCallBatch Calls)[]? slots))
-                _incomingBatchesByMember.Add(from, slots = new (long, RemoteLeaseCallBatch)[2 * BatchesInFlightMax]);
-            ref (long Number, RemoteLeaseCallBatch Calls) slot = ref slots[requestId & ((2 * BatchesInFlightMax) - 1)];
+            if (!_incomingBatchesByMember.TryGetValue(from, out (long Number, ForwardedLeaseCallBatch Calls)[]? slots))
+                _incomingBatchesByMember.Add(from, slots = new (long, ForwardedLeaseCallBatch)[2 * BatchesInFlightMax]);
+            ref (long Number, ForwardedLeaseCallBatch Calls) slot = ref slots[requestId & ((2 * BatchesInFlightMax) - 1)];
             if (slot.Calls is { } previousBatch)
                 previousBatch.IsFinished = true;
             slot = (requestId, calls);
@@ -209,7 +210,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         }
         for (int i = 0; i < responses.Count; i++)
         {
-            if (!wasResent || responses[i].Outcome != LeaseOutcome.Retry)
+            if (!wasResent || responses[i].Outcome != LeaseRequestOutcome.Retry)
                 batch.Calls[i].Complete(responses[i]);
         }
         SendQueuedCalls();

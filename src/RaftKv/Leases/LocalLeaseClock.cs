@@ -17,7 +17,7 @@ internal sealed class LocalLeaseClock(TimeProvider time, TimeProvider? systemClo
     public const int TickMillis = 200;
 
     // Every pass reads the clock, so a longer step means that the process was paused.
-    private const long PauseThresholdMillis = 500;
+    private const long ProcessPauseThresholdMillis = 500;
 
     // How much two clocks that run together may differ in one step.
     private const long SkewMillisMax = 50;
@@ -31,7 +31,7 @@ internal sealed class LocalLeaseClock(TimeProvider time, TimeProvider? systemClo
     public bool MayExpireLeases => _ticksUntilExpiryAllowed == 0;
 
     /// <summary>The wall clock, in milliseconds since 1970.</summary>
-    public long WallMillis => Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds());
+    public long WallClockUnixMillis => Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds());
 
     /// <summary>The time since this object was created.</summary>
     public ClusterTime Now()
@@ -41,11 +41,11 @@ internal sealed class LocalLeaseClock(TimeProvider time, TimeProvider? systemClo
         bool wasAdvancedManually = WasAdvancedManually(elapsedMillis);
         if (elapsedMillis <= 0)
             return _now;
-        bool wasPaused = !wasAdvancedManually && elapsedMillis > PauseThresholdMillis;
+        bool wasPaused = !wasAdvancedManually && elapsedMillis > ProcessPauseThresholdMillis;
         // Do not extend a wait that is running, so that a process that is late for every pass still expires leases at every second pass.
         if (wasPaused && _ticksUntilExpiryAllowed == 0)
             _ticksUntilExpiryAllowed = 2;
-        return _now += new ClusterTime(!hasLeader() ? 0 : wasPaused ? PauseThresholdMillis : elapsedMillis, elapsedMillis);
+        return _now += new ClusterTime(!hasLeader() ? 0 : wasPaused ? ProcessPauseThresholdMillis : elapsedMillis, elapsedMillis);
     }
 
     /// <summary>Counts a pass of the lease manager.</summary>

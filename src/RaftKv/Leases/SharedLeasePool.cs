@@ -16,7 +16,7 @@ namespace RaftKv.Leases;
 internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<long>? nextRandom = null)
 {
     // A key expires at most three steps late. That must leave room for other delays within the documented limit: 3 s plus 1% of its time to live.
-    private const long RoundingStepMillisBase = 400;
+    private const long TtlRoundingStepBaseMillis = 400;
     private const int PruneThresholdMin = 1024;
 
     // Limited, because a lease's keys are deleted at one revision, and a server with authentication checks permissions for all of them at each put.
@@ -31,7 +31,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     private int _pruneThreshold = PruneThresholdMin;
 
     /// <summary>A step is at most 400 ms plus the time to live divided by this. Fewer steps need fewer leases, but keys expire later.</summary>
-    public int RoundingStepDivisor { get; init; } = 400;
+    public int TtlRoundingStepDivisor { get; init; } = 400;
 
     /// <summary>Limits a whole write, including its grant and its renewal. If it is null, each step has only its own timeout.</summary>
     public CallTimeout? CallTimeout { get; init; }
@@ -96,7 +96,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     private SharedLease AssignLease(ExpiringPut put, bool forceNew)
     {
         long timeToLiveMillis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
-        long roundingStepMillis = 1L << BitOperations.Log2((ulong)(RoundingStepMillisBase + (timeToLiveMillis / RoundingStepDivisor)));
+        long roundingStepMillis = 1L << BitOperations.Log2((ulong)(TtlRoundingStepBaseMillis + (timeToLiveMillis / TtlRoundingStepDivisor)));
         long roundedMillis = (timeToLiveMillis + roundingStepMillis - 1) / roundingStepMillis * roundingStepMillis;
         lock (_lock)
         {
@@ -133,7 +133,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         {
             try
             {
-                long random = nextRandom?.Invoke() ?? Scheduler.Of(time).NextRandom();
+                long random = nextRandom?.Invoke() ?? Scheduler.FromTimeProvider(time).NextRandom();
                 return await leases.GrantAsync(timeToLive, TtlLeaseIdRange.MapIntoRange(random)).InPlace();
             }
             catch (RaftKvException duplicate) when (duplicate.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)

@@ -4,7 +4,7 @@ namespace RaftKv.Leases;
 /// The leases of expiring keys that may have no keys: new and inherited ones, and those that have lost a key. Without this, an overwritten or
 /// deleted key would leave its lease behind for the whole time to live. Not thread-safe: the lease manager's lock guards it.
 /// </summary>
-internal sealed class UnusedLeaseTracker(LeaseTable table)
+internal sealed class UnusedLeaseTracker(LeaderLeaseTable table)
 {
     // Only leases that were idle this long are removed. Writers renew a lease after each write, and must repeat a write whose lease was removed.
     private const long IdleMillisMin = 60_000;
@@ -13,24 +13,24 @@ internal sealed class UnusedLeaseTracker(LeaseTable table)
     private readonly PriorityQueue<long, long> _leaseIdsByIdleTime = new();
 
     /// <summary>Notes that a lease may have no keys. Other kinds of leases are ignored.</summary>
-    public void Add(long leaseId)
+    public void AddCandidate(long leaseId)
     {
         if (table.Find(leaseId) is { ExpiresDuringDowntime: true } entry && _queuedLeaseIds.Add(leaseId))
-            _leaseIdsByIdleTime.Enqueue(leaseId, IdleAt(entry));
+            _leaseIdsByIdleTime.Enqueue(leaseId, RemovableAtMillis(entry));
     }
 
     /// <summary>Removes and returns a lease that is idle at a local total time. Returns null if there is none.</summary>
-    public LeaseEntry? TakeIdleLease(long now)
+    public LeaderLeaseEntry? TakeIdleLease(long now)
     {
         while (_leaseIdsByIdleTime.TryPeek(out long leaseId, out long idleAt) && idleAt <= now)
         {
             _queuedLeaseIds.Remove(_leaseIdsByIdleTime.Dequeue());
-            if (table.Find(leaseId) is { } entry && IdleAt(entry) <= now)
+            if (table.Find(leaseId) is { } entry && RemovableAtMillis(entry) <= now)
                 return entry;
-            Add(leaseId);
+            AddCandidate(leaseId);
         }
         return null;
     }
 
-    private static long IdleAt(LeaseEntry entry) => entry.Deadline - entry.TimeToLiveMillis + IdleMillisMin;
+    private static long RemovableAtMillis(LeaderLeaseEntry entry) => entry.DeadlineLocalMillis - entry.TimeToLiveMillis + IdleMillisMin;
 }

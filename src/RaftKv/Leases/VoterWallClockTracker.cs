@@ -9,7 +9,7 @@ namespace RaftKv.Leases;
 /// </summary>
 /// <param name="lastReading">The last reading that an earlier leader replicated.</param>
 /// <param name="offset">The cluster's total time minus the local total time, before downtime is added.</param>
-internal sealed class VoterWallClockTracker(ClockReading lastReading, long offset)
+internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, long offset)
 {
     // A slow response gives only a loose upper bound, so it does not replace an earlier sample.
     private const long RoundTripMillisMax = 2000;
@@ -21,15 +21,15 @@ internal sealed class VoterWallClockTracker(ClockReading lastReading, long offse
     private readonly SortedDictionary<NodeId, (long Ahead, long RequestedAt)> _samples = [];
 
     // Each member's first response in the term. Later ones are ignored, because this leader has measured the time since then itself.
-    private readonly Dictionary<NodeId, long> _firstOffsets = [];
+    private readonly Dictionary<NodeId, long> _firstClockOffsetsInTerm = [];
 
     // How far ahead each clock is according to the last reading in the log.
-    private Dictionary<NodeId, long> _loggedOffsets =
-        lastReading.WallClocks.DistinctBy(static clock => clock.Member).ToDictionary(
+    private Dictionary<NodeId, long> _loggedClockOffsets =
+        lastReading.VoterWallClocks.DistinctBy(static clock => clock.Member).ToDictionary(
             clock => clock.Member, clock => clock.Millis - lastReading.Time.TotalMillis + offset);
 
     // The voters at the term's first poll. They alone decide the downtime, because a membership change says nothing about the time before the term.
-    private NodeId[] _initialVoters = [];
+    private NodeId[] _votersAtFirstPoll = [];
 
     public int SampleCount => _samples.Count;
 
@@ -37,25 +37,25 @@ internal sealed class VoterWallClockTracker(ClockReading lastReading, long offse
     public bool HasUnloggedChange { get; private set; }
 
     /// <summary>Whether a quorum has responded in this term.</summary>
-    public bool HasQuorum => ResponseCount >= QuorumSize;
+    public bool HasQuorumResponded => ResponseCount >= QuorumSize;
 
     /// <summary>Whether the voters that have not responded can no longer change <see cref="DowntimeMillis"/> much.</summary>
-    public bool IsDowntimeFinal => ResponseCount == _initialVoters.Length
+    public bool IsDowntimeFinal => ResponseCount == _votersAtFirstPoll.Length
         || (DowntimeByVoter() is var downtimes && downtimes.Count >= QuorumSize && downtimes.Max() - DowntimeMillis <= DowntimeToleranceMillis);
 
     /// <summary>The time that the cluster's clock has missed, according to at least a quorum of the voters.</summary>
     public long DowntimeMillis => Math.Max(0, DowntimeByVoter().OrderDescending().ElementAtOrDefault(QuorumSize - 1));
 
-    private int QuorumSize => (_initialVoters.Length / 2) + 1;
+    private int QuorumSize => (_votersAtFirstPoll.Length / 2) + 1;
 
-    private int ResponseCount => _initialVoters.Count(_firstOffsets.ContainsKey);
+    private int ResponseCount => _votersAtFirstPoll.Count(_firstClockOffsetsInTerm.ContainsKey);
 
     /// <summary>Records a wall clock that was read between two local total times, and drops the samples of former voters.</summary>
     public void AddSample(NodeId member, long wallMillis, long requestedAt, long now, NodeId[] voters)
     {
-        if (_initialVoters.Length == 0)
-            _initialVoters = voters;
-        _firstOffsets.TryAdd(member, wallMillis - now);
+        if (_votersAtFirstPoll.Length == 0)
+            _votersAtFirstPoll = voters;
+        _firstClockOffsetsInTerm.TryAdd(member, wallMillis - now);
         if (!_samples.TryGetValue(member, out (long Ahead, long RequestedAt) previousSample)
             || (requestedAt >= previousSample.RequestedAt && now - requestedAt <= RoundTripMillisMax))
             _samples[member] = (wallMillis - requestedAt, requestedAt);
@@ -63,7 +63,8 @@ internal sealed class VoterWallClockTracker(ClockReading lastReading, long offse
             _samples.Remove(formerVoter);
         HasUnloggedChange = _samples.Any(
             sample =>
-                !_loggedOffsets.TryGetValue(sample.Key, out long loggedOffset) || Math.Abs(sample.Value.Ahead - loggedOffset) > RoundTripMillisMax);
+                !_loggedClockOffsets.TryGetValue(sample.Key, out long loggedOffset)
+                    || Math.Abs(sample.Value.Ahead - loggedOffset) > RoundTripMillisMax);
     }
 
     /// <summary>Drops the samples when polling stops, because the clocks may be set before they are needed again.</summary>
@@ -72,26 +73,27 @@ internal sealed class VoterWallClockTracker(ClockReading lastReading, long offse
     /// <summary>Returns an upper bound of each sampled wall clock at a local total time, for a log entry.</summary>
     public List<(NodeId Member, long Millis)> TakeReadings(long now)
     {
-        (_loggedOffsets, HasUnloggedChange) = (_samples.ToDictionary(static sample => sample.Key, static sample => sample.Value.Ahead), false);
+        (_loggedClockOffsets, HasUnloggedChange) = (_samples.ToDictionary(static sample => sample.Key, static sample => sample.Value.Ahead), false);
         return [.. _samples.Select(sample => (sample.Key, Math.Max(0, now + sample.Value.Ahead)))];
     }
 
     // The downtime that each voter reports.
     private List<long> DowntimeByVoter()
     {
-        NodeId[] respondingVoters = [.. _initialVoters.Where(_firstOffsets.ContainsKey)];
+        NodeId[] respondingVoters = [.. _votersAtFirstPoll.Where(_firstClockOffsetsInTerm.ContainsKey)];
         List<long> downtimes =
-            [.. lastReading.WallClocks.Where(clock => respondingVoters.Contains(clock.Member)).Select(
+            [.. lastReading.VoterWallClocks.Where(clock => respondingVoters.Contains(clock.Member)).Select(
                 clock => DowntimeSince(clock.Member, clock.Millis))];
-        if (downtimes.Count == 0 || lastReading.WallClocks.Count < QuorumSize)
+        if (downtimes.Count == 0 || lastReading.VoterWallClocks.Count < QuorumSize)
             return downtimes;
         // A voter without a stored reading is compared with the highest stored one. That comparison includes the constant errors of both clocks, so
         // it may only confirm downtime that another voter has measured on its own clock.
-        (long highestWallMillis, long measuredDowntime) = (lastReading.WallClocks.Max(static clock => clock.Millis), downtimes.Max());
-        foreach (NodeId voter in respondingVoters.Except(lastReading.WallClocks.Select(static clock => clock.Member)))
+        (long highestWallMillis, long measuredDowntime) = (lastReading.VoterWallClocks.Max(static clock => clock.Millis), downtimes.Max());
+        foreach (NodeId voter in respondingVoters.Except(lastReading.VoterWallClocks.Select(static clock => clock.Member)))
             downtimes.Add(Math.Min(measuredDowntime, DowntimeSince(voter, highestWallMillis)));
         return downtimes;
     }
 
-    private long DowntimeSince(NodeId voter, long wallMillis) => lastReading.Time.TotalMillis + (_firstOffsets[voter] - wallMillis) - offset;
+    private long DowntimeSince(NodeId voter, long wallMillis) =>
+        lastReading.Time.TotalMillis + (_firstClockOffsetsInTerm[voter] - wallMillis) - offset;
 }

@@ -20,7 +20,7 @@ internal sealed class CommandRunner
     private readonly MetadataChangeJournal? _journal;
 
     // The rules that were last passed to the transaction.
-    private TransientValues[] _appliedDropRules = [];
+    private TransientValues[] _appliedTransientValueRules = [];
 
     /// <param name="transaction">The batch.</param>
     /// <param name="sessions">The sessions at the start of the batch.</param>
@@ -40,7 +40,7 @@ internal sealed class CommandRunner
         (_transaction, _sessions, _journal) = (transaction, sessions, journal);
         Leases = new StoredLeaseTable(transaction, throwIfAborted);
         _records = new StoredRecordTable(transaction);
-        StoreBatch batch = new(transaction, Leases, throwIfAborted) { Journal = journal };
+        WriteBatchStoreView batch = new(transaction, Leases, throwIfAborted) { Journal = journal };
         _operationRunner = new OperationRunner(batch, batch) { ResponseBytesLeft = responseBytesMax };
     }
 
@@ -52,13 +52,13 @@ internal sealed class CommandRunner
     public TransientValues[]? TransientValueRules { get; set; }
 
     /// <summary>Whether a command of the batch may have changed a record.</summary>
-    public bool TouchesRecords { get; private set; }
+    public bool MayHaveChangedRecords { get; private set; }
 
-    /// <inheritdoc cref="KeyValueStateMachine.ReserveCreditBytes"/>
-    public long ReserveCreditBytes { get; private set; }
+    /// <inheritdoc cref="KeyValueStateMachine.SpaceReserveCreditBytes"/>
+    public long SpaceReserveCreditBytes { get; private set; }
 
     /// <summary>The state of the erasure, if a command of the batch has changed it.</summary>
-    public ErasureRecord? Erasure { get; private set; }
+    public ErasureRecord? ChangedErasureRecord { get; private set; }
 
     /// <summary>The new <see cref="KeyValueStateMachine.UserErasureRequestRevision"/>, if a command of the batch has changed it.</summary>
     public long? UserErasureRequestRevision { get; private set; }
@@ -73,24 +73,25 @@ internal sealed class CommandRunner
     {
         _transaction.BeginCommand();
         _journal?.BeginCommand(entry.Position.Index.Value);
-        if (entry.Format >= MachineFormat.Fourth && (TransientValueRules ??= TransientValueRuleRecords.Read(_transaction)) != _appliedDropRules)
-            _transaction.DropOldValues(_appliedDropRules = TransientValueRules);
+        if (entry.Format >= MachineFormat.Fourth
+            && (TransientValueRules ??= TransientValueRuleRecords.Read(_transaction)) != _appliedTransientValueRules)
+            _transaction.DropOldValues(_appliedTransientValueRules = TransientValueRules);
         if (TryApplyPlainPut(entry, out StoreResult putResult))
             return putResult;
-        if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out SessionStamp stamp) != OperationStatus.Done)
-            return _operationRunner.Refuse(StoreCommandStatus.Malformed, 0);
+        if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out WriteDeduplicationStamp stamp) != OperationStatus.Done)
+            return _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0);
         if (command is ChangeRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
-            (TouchesRecords, TransientValueRules) = (true, null);
+            (MayHaveChangedRecords, TransientValueRules) = (true, null);
         if (command is WriteBlobsCommand or LoadBackupCommand)
-            _journal?.MarkGap();
+            _journal?.MarkCommandUnrecorded();
         long revision = _transaction.Revision;
         Leases.CurrentCommand = (entry.Position.Index.Value, entry.Format);
         int leaseChangeIndex = Leases.Changes.Count;
         StoreResult result = stamp.SessionId == 0
             ? Run(command!, entry, isAwaited, hasSession: false)
             : RunDeduplicated(command!, stamp, entry, isAwaited);
-        if (command!.ReserveUse == SpaceReserveUse.FreesSpace && _transaction.Revision > revision)
-            ReserveCreditBytes += ReserveCreditPerReleaseByte * entry.Payload.Length;
+        if (command!.ReserveUse == ReservedSpaceAccessReason.FreesSpace && _transaction.Revision > revision)
+            SpaceReserveCreditBytes += ReserveCreditPerReleaseByte * entry.Payload.Length;
         for (; _journal is not null && leaseChangeIndex < Leases.Changes.Count; leaseChangeIndex++)
             _journal.AddLeaseChange(Leases.Changes[leaseChangeIndex], _transaction.Revision);
         return result;
@@ -101,31 +102,31 @@ internal sealed class CommandRunner
     {
         result = default;
         if (Alarms.ActiveAlarms.Count > 0 || !CommandCodec.TryReadPut(
-                entry.Payload, entry.Format, out SessionStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
+                entry.Payload, entry.Format, out WriteDeduplicationStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
             || key.Length > MvccStore.KeyBytesMax)
         {
             return false;
         }
-        Session? session = stamp.SessionId == 0 ? null : _sessions.Find(stamp.SessionId);
+        DeduplicationSession? session = stamp.SessionId == 0 ? null : _sessions.Find(stamp.SessionId);
         if (stamp.SessionId != 0 && (session is null || stamp.Sequence <= session[stamp.Slot].Sequence))
             return false;
         long revision = _transaction.Put(key.Span, value.Span);
-        _journal?.AddPutIfEmpty(key.Span, value.Span, revision);
+        _journal?.AddPutIfValueEmpty(key.Span, value.Span, revision);
         result = _operationRunner.Put();
         if (session is not null)
             _sessions.SetSlot(session, stamp.Slot, SessionSlot.Of(stamp.Sequence, result), entry.Position.Index.Value, _transaction);
         return true;
     }
 
-    private StoreResult RunDeduplicated(StoreCommand command, in SessionStamp stamp, in Command entry, bool isAwaited)
+    private StoreResult RunDeduplicated(StoreCommand command, in WriteDeduplicationStamp stamp, in Command entry, bool isAwaited)
     {
-        Session? session = _sessions.Find(stamp.SessionId);
+        DeduplicationSession? session = _sessions.Find(stamp.SessionId);
         if (session is null && !stamp.CreatesSession)
-            return _operationRunner.Refuse(StoreCommandStatus.SessionEvicted, 0);
+            return _operationRunner.CreateRejectedResult(StoreCommandStatus.SessionEvicted, 0);
         session ??= _sessions.Create(stamp.SessionId, _transaction);
         SessionSlot lastWrite = session[stamp.Slot];
         if (stamp.Sequence < lastWrite.Sequence)
-            return _operationRunner.Refuse(StoreCommandStatus.AbandonedBySender, 0);
+            return _operationRunner.CreateRejectedResult(StoreCommandStatus.AbandonedBySender, 0);
         if (stamp.Sequence == lastWrite.Sequence)
             return lastWrite.ToResult(_transaction.CompactedRevision);
         long revisionBefore = _transaction.Revision;
@@ -139,24 +140,24 @@ internal sealed class CommandRunner
 
     private StoreResult Run(StoreCommand command, in Command entry, bool isAwaited, bool hasSession) => command switch
     {
-        _ when StoredAlarmTable.FindBlockingAlarm(command, Alarms.ActiveAlarms) is { } kind => _operationRunner.Refuse(
+        _ when StoredAlarmTable.FindBlockingAlarm(command, Alarms.ActiveAlarms) is { } kind => _operationRunner.CreateRejectedResult(
             StoreCommandStatus.RejectedByAlarm, (long)kind),
         CompactCommand compact => _transaction.Compact(compact.Revision) switch
         {
-            RevisionStatus.Compacted => _operationRunner.Refuse(StoreCommandStatus.Compacted, compact.Revision),
-            RevisionStatus.Future => _operationRunner.Refuse(StoreCommandStatus.FutureRevision, compact.Revision),
-            _ => _operationRunner.Success(null),
+            RevisionStatus.Compacted => _operationRunner.CreateRejectedResult(StoreCommandStatus.Compacted, compact.Revision),
+            RevisionStatus.Future => _operationRunner.CreateRejectedResult(StoreCommandStatus.FutureRevision, compact.Revision),
+            _ => _operationRunner.CreateSuccessResult(null),
         },
         OperationCommand operationCommand
             when entry.Payload.Length <= MvccStore.KeyBytesMax
                 || KeyLengthValidator.AreAllKeysWithinLimit(operationCommand.Operation, MvccStore.KeyBytesMax) =>
             _operationRunner.Run(operationCommand.Operation, entry.Format, isAwaited, hasSession),
         GrantLeaseCommand grant => Leases.TryGrant(grant.LeaseId, grant.TimeToLiveMillis, entry.Position.Index.Value)
-            ? _operationRunner.Success(null)
-            : _operationRunner.Refuse(StoreCommandStatus.LeaseTaken, grant.LeaseId),
+            ? _operationRunner.CreateSuccessResult(null)
+            : _operationRunner.CreateRejectedResult(StoreCommandStatus.LeaseTaken, grant.LeaseId),
         RevokeLeaseCommand revoke => Leases.TryRevoke(revoke.LeaseId)
-            ? _operationRunner.Success(null)
-            : _operationRunner.Refuse(StoreCommandStatus.LeaseNotFound, revoke.LeaseId),
+            ? _operationRunner.CreateSuccessResult(null)
+            : _operationRunner.CreateRejectedResult(StoreCommandStatus.LeaseNotFound, revoke.LeaseId),
         RecordLeaseTimesCommand recordLeaseTimes => Apply(recordLeaseTimes, entry),
         ChangeRecordsCommand change => Apply(change, entry.Position.Index.Value),
         ChangeAlarmCommand change => Apply(change),
@@ -164,17 +165,17 @@ internal sealed class CommandRunner
         EraseCommand erase => Apply(erase),
         LoadBackupCommand loadBackup =>
             RestoreChunkApplier.Apply(_transaction, Leases, loadBackup, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var refusal
-            ? _operationRunner.Refuse(refusal, 0)
-            : _operationRunner.Success(null),
-        _ => _operationRunner.Refuse(StoreCommandStatus.Malformed, 0),
+            ? _operationRunner.CreateRejectedResult(refusal, 0)
+            : _operationRunner.CreateSuccessResult(null),
+        _ => _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0),
     };
 
     private StoreResult Apply(ChangeRecordsCommand change, long index)
     {
         if (!_records.TryChange(change.Changes, index))
-            return _operationRunner.Refuse(StoreCommandStatus.RecordChanged, 0);
+            return _operationRunner.CreateRejectedResult(StoreCommandStatus.RecordChanged, 0);
         _journal?.AddRecordChanges(change.Changes, _transaction.Revision);
-        return _operationRunner.Success(null, number: index);
+        return _operationRunner.CreateSuccessResult(null, number: index);
     }
 
     private StoreResult Apply(WriteBlobsCommand writeBlobs)
@@ -187,20 +188,20 @@ internal sealed class CommandRunner
                 _transaction.PutBlob(blob.Name.Span, blob.Value.Span);
         }
         Alarms.Reload();
-        return _operationRunner.Success(null);
+        return _operationRunner.CreateSuccessResult(null);
     }
 
     private StoreResult Apply(EraseCommand erase)
     {
         if (erase.Revision > _transaction.Revision)
-            return _operationRunner.Refuse(StoreCommandStatus.FutureRevision, erase.Revision);
+            return _operationRunner.CreateRejectedResult(StoreCommandStatus.FutureRevision, erase.Revision);
         HasErasureStep = true;
         ErasureRecord lastErasure = ErasureRecord.Read(_transaction);
         if (erase.Step == ErasureStep.Request)
         {
             _transaction.SkipRevisions(1);
             UserErasureRequestRevision = erase.MemberId == 0 ? _transaction.Revision : UserErasureRequestRevision;
-            (Erasure = lastErasure with { RequestedRevision = _transaction.Revision }).Write(_transaction);
+            (ChangedErasureRecord = lastErasure with { RequestedRevision = _transaction.Revision }).Write(_transaction);
         }
         else if (erase.Step == ErasureStep.Erase && erase.Revision > lastErasure.Revision)
         {
@@ -208,27 +209,27 @@ internal sealed class CommandRunner
             _ = _transaction.Compact(erase.Revision);
             _sessions.DropKeyValueResponses();
             ErasureReport.DeleteAll(_transaction);
-            (Erasure = lastErasure with { Revision = erase.Revision, UnerasedObjectNames = Encoding.UTF8.GetString(erase.Text.Span) })
+            (ChangedErasureRecord = lastErasure with { Revision = erase.Revision, UnerasedObjectNames = Encoding.UTF8.GetString(erase.Text.Span) })
                 .Write(_transaction);
         }
         else if (erase.Step != ErasureStep.Erase && erase.Revision == lastErasure.Revision)
         {
             ErasureReport.Write(_transaction, erase);
         }
-        return _operationRunner.Success(null);
+        return _operationRunner.CreateSuccessResult(null);
     }
 
     private StoreResult Apply(ChangeAlarmCommand change)
     {
         Alarms.ApplyChange(change);
-        return _operationRunner.Success(null);
+        return _operationRunner.CreateSuccessResult(null);
     }
 
     private StoreResult Apply(RecordLeaseTimesCommand command, in Command entry)
     {
         if (command.Term != entry.Position.Term.Value)
-            return _operationRunner.Refuse(StoreCommandStatus.TermMismatch, command.Term);
+            return _operationRunner.CreateRejectedResult(StoreCommandStatus.TermMismatch, command.Term);
         Leases.ApplyRemainingTimes(command, entry.Position.Index.Value, _journal);
-        return _operationRunner.Success(null);
+        return _operationRunner.CreateSuccessResult(null);
     }
 }

@@ -26,7 +26,7 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
         _writer.Reset();
         Encode(commands);
         int length = checked((int)_writer.Length);
-        Span<byte> frame = ScratchBuffer.Reserve(ref _frameBuffer, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
+        Span<byte> frame = ScratchBuffer.EnsureCapacity(ref _frameBuffer, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
         _writer.BeginWritePass(_frameBuffer, HeaderBytes);
         Encode(commands);
         BinaryPrimitives.WriteInt32LittleEndian(frame, length);

@@ -27,7 +27,7 @@ internal sealed class IdleTrackingSnapshotReceiver(IMachineReceiver receiver) : 
         }
     }
 
-    public void Begin(long? length) => RunTracked(() => receiver.Begin(length));
+    public void Begin(long? length) => RunAndMarkActive(() => receiver.Begin(length));
 
     public void Write(long offset, ReadOnlySpan<byte> bytes)
     {
@@ -38,14 +38,14 @@ internal sealed class IdleTrackingSnapshotReceiver(IMachineReceiver receiver) : 
         }
     }
 
-    public void Verify() => RunTracked(receiver.Verify);
+    public void Verify() => RunAndMarkActive(receiver.Verify);
 
-    public void Install() => RunTracked(receiver.Install);
+    public void Install() => RunAndMarkActive(receiver.Install);
 
     public void Dispose() => receiver.Dispose();
 
     // Notes the use at the end too, because the call may outlast a call of MarkIdle.
-    private void RunTracked(Action call)
+    private void RunAndMarkActive(Action call)
     {
         lock (_lock)
         {

@@ -33,17 +33,17 @@ public sealed class KeyValueStateMachine
     private bool _isClosed;
     private volatile bool _isCheckpointing;
 
-    // These cache the state of the store in _cachedStore. They are used only while commands are applied.
+    // These cache the state of the store in _storeOfCachedState. They are used only while commands are applied.
     private SessionTable _sessions = new();
-    private MvccStore? _cachedStore;
-    private TransientValues[]? _dropRules;
+    private MvccStore? _storeOfCachedState;
+    private TransientValues[]? _transientValueRules;
     private volatile IReadOnlyList<StoreAlarm> _alarms = [];
     private volatile ClusterClockRecord _clockRecord = ClusterClockRecord.None;
-    private volatile ErasureRecord _erasure = ErasureRecord.None;
-    private readonly ResponseAllocator _responseAllocator = new();
-    private long _recordGeneration;
+    private volatile ErasureRecord _appliedErasureRecord = ErasureRecord.None;
+    private readonly SmallResponseBufferAllocator _responseAllocator = new();
+    private long _recordChangeGeneration;
     private long _userErasureRequestRevision;
-    private long _reserveCreditBytes;
+    private long _spaceReserveCreditBytes;
 
     // The size of the commands that were applied since the last checkpoint.
     private long _commandBytesSinceCheckpoint;
@@ -71,12 +71,12 @@ public sealed class KeyValueStateMachine
     internal event Action<IReadOnlyList<LeaseChange>>? LeasesChanged;
 
     /// <summary>Raised with the leases that have lost a key in a batch, once the batch can be read.</summary>
-    internal event Action<IReadOnlyCollection<long>>? KeysDetached;
+    internal event Action<IReadOnlyCollection<long>>? KeysDetachedFromLeases;
 
     /// <summary>Raised on the applying thread before each compaction, once all earlier commands can be read.</summary>
     internal event Action<MvccStore>? Compacting;
 
-    /// <summary>Raised after <see cref="Erasure"/> or a member's report may have changed. Handlers must only schedule work.</summary>
+    /// <summary>Raised after <see cref="AppliedErasureRecord"/> or a member's report may have changed. Handlers must only schedule work.</summary>
     internal event Action? ErasureChanged;
 
     /// <summary>The MVCC store. You can read it at any time, but must not write it. The instance is replaced when a snapshot is installed.</summary>
@@ -120,13 +120,13 @@ public sealed class KeyValueStateMachine
 
     long IRevisionedMachine.Revision => Signal.Revision;
 
-    StorageCorruptException? IStoreStateMachine.Damage => _store?.CorruptionError;
+    StorageCorruptException? IStoreStateMachine.DetectedCorruption => _store?.CorruptionError;
 
     /// <summary>
     /// The settings of the store. They are no constructor argument, because <see cref="KeyValueStore.Over"/> creates a store on a state machine that
     /// is already running.
     /// </summary>
-    internal ApplySettings Settings { get; set; } = new();
+    internal CommandApplyOptions Settings { get; set; } = new();
 
     /// <summary>
     /// Versions removed or pages moved in one round, by default well under a millisecond of work. Simulations lower it, so that checkpoints, dumps
@@ -138,18 +138,18 @@ public sealed class KeyValueStateMachine
     internal int SessionsMax { get; init; } = SessionTable.SessionsMax;
 
     /// <summary>Increases after a change of records becomes readable, and before the change is acknowledged.</summary>
-    internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
+    internal long RecordChangeGeneration => Volatile.Read(ref _recordChangeGeneration);
 
     /// <summary>
-    /// By how much the applied commands have extended the reserve (<see cref="SpaceReserveUse.FreesSpace"/>). The total is not stored.
+    /// By how much the applied commands have extended the reserve (<see cref="ReservedSpaceAccessReason.FreesSpace"/>). The total is not stored.
     /// </summary>
-    internal long ReserveCreditBytes => Volatile.Read(ref _reserveCreditBytes);
+    internal long SpaceReserveCreditBytes => Volatile.Read(ref _spaceReserveCreditBytes);
 
     /// <summary>The last applied reading of the cluster's clock.</summary>
     internal ClusterClockRecord ClockRecord => _clockRecord;
 
     /// <summary>The last applied state of the erasure.</summary>
-    internal ErasureRecord Erasure => _erasure;
+    internal ErasureRecord AppliedErasureRecord => _appliedErasureRecord;
 
     /// <summary>
     /// The revision of the last request for an erasure that came from a caller. It is not stored, so after a start it is that of any last request.
@@ -160,7 +160,7 @@ public sealed class KeyValueStateMachine
     internal ProgressSignal ErasureProgress { get; } = new();
 
     /// <summary>Rewrites the store's file for an erasure. Null until the store is opened.</summary>
-    internal StoreRewriter? Rewriter { get; private set; }
+    internal StoreFileRewriter? Rewriter { get; private set; }
 
     /// <summary>The receiver of the last state transfer, if there was one.</summary>
     internal IdleTrackingSnapshotReceiver? SnapshotReceiver { get; private set; }
@@ -187,7 +187,12 @@ public sealed class KeyValueStateMachine
     internal static MvccOptions CreateMvccOptions(KeyValueStoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes, CheckpointBytes = options.CheckpointBytes, WritesAhead = true };
+        return new MvccOptions
+        {
+            CacheBytes = options.DivideMemoryBudget().CacheBytes,
+            CheckpointBytes = options.CheckpointBytes,
+            WritesAhead = true,
+        };
     }
 
     /// <summary>Opens the store. It may be called again after <see cref="Dispose"/>, if the member failed to start.</summary>
@@ -197,7 +202,7 @@ public sealed class KeyValueStateMachine
         ArgumentNullException.ThrowIfNull(directory);
         (_directory, _isClosed) = (directory, false);
         _store = OpenStore();
-        Rewriter = new StoreRewriter(this, _options);
+        Rewriter = new StoreFileRewriter(this, _options);
         Signal.Publish(_store.Revision);
     }
 
@@ -230,7 +235,7 @@ public sealed class KeyValueStateMachine
         int startIndex = 0;
         for (int i = 0; i < commands.Length; i++)
         {
-            if (!CommandCodec.IsCompaction(commands[i].Payload, commands[i].Format))
+            if (!CommandCodec.MayCompactHistory(commands[i].Payload, commands[i].Format))
                 continue;
 
             // Watches must get the changes that precede a compaction, even those of the same batch. These may already be committed, because a batch
@@ -250,7 +255,7 @@ public sealed class KeyValueStateMachine
             ? null
             : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.CreateAddChange(member, address)])).ToArray();
 
-    bool IApplyHints.TakeObserved() => ReaderGate.ReadAndResetEntered() | Signal.HasListeners;
+    bool IApplyHints.TakeObserved() => ReaderGate.TakeReaderEnteredFlag() | Signal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
     bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) => Rewriter is not { IsActive: true }
@@ -267,16 +272,16 @@ public sealed class KeyValueStateMachine
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
-            transaction.RaiseFormat(MachineFormat.StoreFormat(commands[^1].Format));
+            transaction.RaiseFormat(MachineFormat.StoreFileFormatFor(commands[^1].Format));
             // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
-            SessionTable sessions = _cachedStore == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
+            SessionTable sessions = _storeOfCachedState == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
             MetadataChangeJournal? journal = Settings.Journal;
             journal?.BeginBatch(Store);
             CommandRunner runner = new(transaction, sessions, _alarms, ThrowIfAborted, Settings.ResponseBytesMax, journal)
             {
-                TransientValueRules = _cachedStore == Store ? _dropRules : null,
+                TransientValueRules = _storeOfCachedState == Store ? _transientValueRules : null,
             };
-            _cachedStore = null;
+            _storeOfCachedState = null;
             for (int i = startIndex; i < commands.Length; i++)
             {
                 ThrowIfAborted();
@@ -289,25 +294,25 @@ public sealed class KeyValueStateMachine
             }
             results.Begin(commands.Length);
             sessions.Save(transaction);
-            leasesWithDetachedKeys = transaction.DetachedLeases;
+            leasesWithDetachedKeys = transaction.LeasesWithDetachedKeys;
             LogPosition lastPosition = commands[^1].Position;
             transaction.Commit(new StorePosition(lastPosition.Term.Value, lastPosition.Index.Value));
-            if (runner.TouchesRecords)
-                Interlocked.Increment(ref _recordGeneration);
+            if (runner.MayHaveChangedRecords)
+                Interlocked.Increment(ref _recordChangeGeneration);
             (leaseChanges, _clockRecord) = (runner.Leases.Changes, runner.Leases.ClockRecord ?? previousClockRecord);
             _alarms = runner.Alarms.ActiveAlarms;
-            Volatile.Write(ref _reserveCreditBytes, _reserveCreditBytes + runner.ReserveCreditBytes);
-            hasErasureProgress = runner.HasErasureStep || runner.TouchesRecords;
+            Volatile.Write(ref _spaceReserveCreditBytes, _spaceReserveCreditBytes + runner.SpaceReserveCreditBytes);
+            hasErasureProgress = runner.HasErasureStep || runner.MayHaveChangedRecords;
             Volatile.Write(ref _userErasureRequestRevision, runner.UserErasureRequestRevision ?? _userErasureRequestRevision);
-            (hasErasureStep, _erasure) = (runner.HasErasureStep, runner.Erasure ?? _erasure);
-            (_sessions, _dropRules, _cachedStore) = (sessions, runner.TransientValueRules, Store);
+            (hasErasureStep, _appliedErasureRecord) = (runner.HasErasureStep, runner.ChangedErasureRecord ?? _appliedErasureRecord);
+            (_sessions, _transientValueRules, _storeOfCachedState) = (sessions, runner.TransientValueRules, Store);
         }
         Rewriter?.RecordCommands(commands[startIndex..]);
         Interlocked.Add(ref _commandBytesSinceCheckpoint, bytes);
         if (leaseChanges.Count > 0 || _clockRecord.Index != previousClockRecord.Index)
             LeasesChanged?.Invoke(leaseChanges);
         if (leasesWithDetachedKeys is not null)
-            KeysDetached?.Invoke(leasesWithDetachedKeys);
+            KeysDetachedFromLeases?.Invoke(leasesWithDetachedKeys);
         // Cleanup keeps pace with the writes that make it necessary.
         CleanUp(Math.Max(CleanupStepsPerRound / 4, commands.Length - startIndex));
         Signal.Publish(Store.Revision);
@@ -386,7 +391,7 @@ public sealed class KeyValueStateMachine
     public bool MakesRoom(ReadOnlyMemory<byte> command) =>
         CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? decodedCommand) != OperationStatus.Done
         || decodedCommand is not OperationCommand operationCommand || !operationCommand.Operation.HasPut
-        || Store.HeadroomLeftAfter(command.Length) >= StoreSpaceMonitor.HeadroomFractionMin(operationCommand.ReserveUse);
+        || Store.HeadroomFractionAfterWrite(command.Length) >= StoreSpaceMonitor.HeadroomFractionMin(operationCommand.ReserveUse);
 
     /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
     /// <param name="writesCheckpoint">Whether to write that checkpoint.</param>
@@ -420,7 +425,7 @@ public sealed class KeyValueStateMachine
     internal void ReplaceStore(StoreRestore restore)
     {
         // Wait for the readers before taking the lock, because one of them may be about to write a checkpoint.
-        ReaderGate.Pause();
+        ReaderGate.PauseAndDrain();
         try
         {
             lock (_storeReplacementLock)
@@ -428,7 +433,7 @@ public sealed class KeyValueStateMachine
                 Store.Dispose();
                 restore.Complete();
                 _store = OpenStore();
-                Interlocked.Increment(ref _recordGeneration);
+                Interlocked.Increment(ref _recordChangeGeneration);
             }
         }
         finally
@@ -450,7 +455,7 @@ public sealed class KeyValueStateMachine
             using MvccReadTransaction view = store.BeginRead();
             ErasureRecord erasure = ErasureRecord.Read(view);
             Volatile.Write(ref _userErasureRequestRevision, erasure.RequestedRevision);
-            (_clockRecord, _erasure) = (ClusterClockRecord.Read(view), erasure);
+            (_clockRecord, _appliedErasureRecord) = (ClusterClockRecord.Read(view), erasure);
             return store;
         }
         catch
@@ -476,7 +481,7 @@ public sealed class KeyValueStateMachine
 
     private void ThrowIfAborted()
     {
-        if (Settings.IsAbandoned?.Invoke() == true)
+        if (Settings.HasCloseTimedOut?.Invoke() == true)
             throw new OperationCanceledException("The store was closed before all commands were applied.");
     }
 

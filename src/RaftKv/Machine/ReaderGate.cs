@@ -7,7 +7,7 @@ internal sealed class ReaderGate
     private readonly TaskCompletionSource _closedAndDrained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _readerCount;
     private TaskCompletionSource? _noReadersSignal;
-    private bool _wasEntered;
+    private bool _hasReaderEntered;
     private bool _isPaused;
     private bool _isClosed;
 
@@ -21,12 +21,12 @@ internal sealed class ReaderGate
                 Monitor.Wait(_gate);
             ObjectDisposedException.ThrowIf(_isClosed, typeof(KeyValueStateMachine));
             _readerCount++;
-            _wasEntered = true;
+            _hasReaderEntered = true;
         }
     }
 
     /// <summary>Whether a reader has entered since the last call.</summary>
-    public bool ReadAndResetEntered() => Interlocked.Exchange(ref _wasEntered, false);
+    public bool TakeReaderEnteredFlag() => Interlocked.Exchange(ref _hasReaderEntered, false);
 
     /// <summary>Called when an admitted reader has finished.</summary>
     public void Leave()
@@ -53,7 +53,7 @@ internal sealed class ReaderGate
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>
-    public void Pause()
+    public void PauseAndDrain()
     {
         lock (_gate)
         {

@@ -18,9 +18,9 @@ internal sealed class StoreSnapshotReceiver(KeyValueStateMachine machine, IStora
 
     public void Write(long offset, ReadOnlySpan<byte> bytes) => _importer!.Write(bytes);
 
-    public void Verify() => _verifiedRestore = _importer!.Verify();
+    public void Verify() => _verifiedRestore = _importer!.FlushAndVerify();
 
-    public void Install() => machine.ReplaceStore(_verifiedRestore ?? _importer!.Verify());
+    public void Install() => machine.ReplaceStore(_verifiedRestore ?? _importer!.FlushAndVerify());
 
     public void Dispose() => _importer?.Dispose();
 }

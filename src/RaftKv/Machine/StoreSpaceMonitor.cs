@@ -15,17 +15,17 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
 
     // The size at which the reserve ends, and the extensions that it includes.
     private long? _reserveLimitBytes;
-    private long _creditBytes;
+    private long _reserveCreditBytes;
 
     /// <summary>Returns the size at which puts are rejected. The rest is reserved for work that frees space, and for writes in flight.</summary>
     public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
 
     /// <summary>Returns the fraction of a full disk's headroom that a put must leave.</summary>
     /// <remarks>A committed put that finds no space blocks the deletions behind it. Steps stop first, so that work in progress can finish.</remarks>
-    public static double HeadroomFractionMin(SpaceReserveUse use) => use switch
+    public static double HeadroomFractionMin(ReservedSpaceAccessReason use) => use switch
     {
-        SpaceReserveUse.CleanupStep => 0.25,
-        SpaceReserveUse.FreesSpace => 0.125,
+        ReservedSpaceAccessReason.CleanupStep => 0.25,
+        ReservedSpaceAccessReason.FreesSpace => 0.125,
         _ => double.PositiveInfinity,
     };
 
@@ -41,14 +41,14 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
     public bool IsWellBelowQuota => !IsNearQuota(_reserveBytes / 2);
 
     /// <summary>Whether this member leads, and its disk is nearly full. A follower's disk does not limit the cluster.</summary>
-    public bool IsLeaderDiskLow => node.IsShortOfSpace && node.Status.LeadingTerm is not null;
+    public bool IsLeaderDiskLow => node.IsShortOfSpace && node.Status.TermIfLeader is not null;
 
     /// <summary>Whether puts are rejected until the store shrinks.</summary>
     public bool MustShrink => IsFull || IsLeaderDiskLow || (!IsWellBelowQuota && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
 
     /// <summary>Whether a full disk is about to reject work that frees space. Checkpoints return the pages that the work has copied.</summary>
-    public bool NeedsCheckpointForSpace(SpaceReserveUse use) =>
-        use != SpaceReserveUse.None && node.IsShortOfSpace && machine.Store.HeadroomLeftAfter(0) < 1.25 * HeadroomFractionMin(use);
+    public bool NeedsCheckpointForSpace(ReservedSpaceAccessReason use) =>
+        use != ReservedSpaceAccessReason.None && node.IsShortOfSpace && machine.Store.HeadroomFractionAfterWrite(0) < 1.25 * HeadroomFractionMin(use);
 
     /// <summary>Whether the reserve allows another step of work that frees space.</summary>
     /// <remarks>
@@ -61,9 +61,10 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
             return true;
         lock (_lock)
         {
-            (long usedBytes, long creditBytes) = (machine.Store.UsedBytes, machine.ReserveCreditBytes);
-            long extendedLimitBytes = _reserveLimitBytes + (creditBytes - _creditBytes) ?? (usedBytes < bytesMax ? bytesMax : long.MaxValue);
-            (_reserveLimitBytes, _creditBytes) = (Math.Min(extendedLimitBytes, Math.Max(bytesMax, usedBytes + (_reserveBytes / 2))), creditBytes);
+            (long usedBytes, long creditBytes) = (machine.Store.UsedBytes, machine.SpaceReserveCreditBytes);
+            long extendedLimitBytes = _reserveLimitBytes + (creditBytes - _reserveCreditBytes) ?? (usedBytes < bytesMax ? bytesMax : long.MaxValue);
+            (_reserveLimitBytes, _reserveCreditBytes) =
+                (Math.Min(extendedLimitBytes, Math.Max(bytesMax, usedBytes + (_reserveBytes / 2))), creditBytes);
             return usedBytes < _reserveLimitBytes;
         }
     }

@@ -26,11 +26,11 @@ public sealed class ObjectOperations
     public async Task<Stream> ReadStateAsync(string name, CancellationToken cancellationToken = default)
     {
         IObjectReplicaRunner runner = FindRunner(name)
-            ?? throw NotAppliedError($"The object '{name}' is not open on member {_scheduler.Host.Node.Status.NodeId}.");
-        await _scheduler.Host.Node.ReadBarrierAsync(cancellationToken).InPlace();
+            ?? throw NotAppliedError($"The object '{name}' is not open on member {_scheduler.HostServices.Node.Status.NodeId}.");
+        await _scheduler.HostServices.Node.ReadBarrierAsync(cancellationToken).InPlace();
         try
         {
-            return (await runner.ReadJsonAsync(cancellationToken).InPlace()).OpenRead();
+            return (await runner.ReadStateAsJsonAsync(cancellationToken).InPlace()).OpenRead();
         }
         catch (Exception failure) when (failure is not (RaftKvException or OperationCanceledException))
         {
@@ -59,7 +59,9 @@ public sealed class ObjectOperations
                     json.WriteStartObject();
                     json.WriteString("position", position.ToString());
                     json.WriteString(
-                        "name", entry.MigrationVersion > 0 ? "migration" : runner?.GetCommandName(entry.Commands[position.Index].Span) ?? "command");
+                        "name", entry.MigrationTargetVersion > 0
+                            ? "migration"
+                            : runner?.GetCommandName(entry.Commands[position.Index].Span) ?? "command");
                     json.WriteBoolean("failed", failedPositions.Contains(position));
                     json.WriteEndObject();
                 }
@@ -82,14 +84,14 @@ public sealed class ObjectOperations
         CommandPosition commandPosition = CommandPosition.Parse(position)
             ?? throw NotAppliedError($"'{position}' is not the position of a command, such as 1042.0.");
         ObjectLogEntry[] entries = (await ReadEntriesAndFailuresAsync(keys, cancellationToken).InPlace()).Entries;
-        (StoredObjectReader reader, long seenRevision) = (new(_scheduler.Host.Reader, keys), _scheduler.Host.Signal.Revision);
-        SnapshotHeader? header = reader.ReadHeader();
+        (StoredObjectReader reader, long seenRevision) = (new(_scheduler.HostServices.Reader, keys), _scheduler.HostServices.Signal.Revision);
+        ObjectSnapshotHeader? header = reader.ReadSnapshotHeader();
         string notFoundMessage =
             $"The object '{name}' has no command at {commandPosition} after its last snapshot. `raftkv objects log {name}` lists the commands.";
-        if (header?.Revision > commandPosition.Revision || !entries.Any(entry => HasCommandAt(entry, commandPosition)))
+        if (header?.CheckpointRevision > commandPosition.Revision || !entries.Any(entry => HasCommandAt(entry, commandPosition)))
             throw NotAppliedError(notFoundMessage);
         Transaction skipTransaction = Transaction.When(Compare.ModRevision(keys.SnapshotHeaderKey).Equal(header?.StoredAtRevision ?? 0))
-            .Then(CommandFailureRecord.CreatePut(_scheduler.Host, keys, commandPosition.Revision, [commandPosition.Index]));
+            .Then(CommandFailureRecord.CreatePut(_scheduler.HostServices, keys, commandPosition.Revision, [commandPosition.Index]));
         // Lower the settled revision, so that the outcomes of later commands are decided again: they may throw once this one is skipped. Keep it if
         // the local replica has a fault, because that replica would discard every later command that its build cannot apply.
         if (FindRunner(name)?.Describe() is { Fault: null } && reader.ReadOutcomeWatermark() >= commandPosition.Revision
@@ -100,12 +102,12 @@ public sealed class ObjectOperations
                     .Then(CommandOutcomeWatermark.CreatePut(keys, commandPosition.Revision - 1))),
                 .. skipTransaction.Success]);
         }
-        if (!(await _scheduler.Host.TransactAsync(skipTransaction).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
+        if (!(await _scheduler.HostServices.TransactAsync(skipTransaction).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
             throw NotAppliedError(notFoundMessage);
     }
 
     /// <summary>Returns the facts of as many replicas as fit in a datagram, those with a problem first, and the total number of replicas.</summary>
-    internal (ObjectFacts[] Listed, int Count) Describe()
+    internal (ObjectFacts[] Listed, int Count) CollectReplicaFacts()
     {
         IReadOnlyList<IObjectReplicaRunner> runners = _scheduler.Runners;
         int bytes = 0;
@@ -125,7 +127,7 @@ public sealed class ObjectOperations
     private static string? Shorten(string? text) => text?.Length > TextLengthMax ? text[..TextLengthMax] + "..." : text;
 
     private static bool HasCommandAt(ObjectLogEntry entry, CommandPosition position) =>
-        entry.StoredPair!.ModRevision == position.Revision && position.Index < (entry.MigrationVersion > 0 ? 1 : entry.Commands.Count);
+        entry.StoredPair!.ModRevision == position.Revision && position.Index < (entry.MigrationTargetVersion > 0 ? 1 : entry.Commands.Count);
 
     private static RaftKvException NotAppliedError(string message, Exception? cause = null) => new(message, WriteOutcome.NotApplied, null, cause);
 
@@ -142,16 +144,16 @@ public sealed class ObjectOperations
     }
 
     private IObjectReplicaRunner? FindRunner(string name) =>
-        _scheduler.Runners.Where(runner => runner.Name == name).MaxBy(static runner => runner.LatestVersion);
+        _scheduler.Runners.Where(runner => runner.Name == name).MaxBy(static runner => runner.SupportedStateVersionMax);
 
     private async Task<(ObjectLogEntry[] Entries, CommandPosition[] Failures)> ReadEntriesAndFailuresAsync(
         ObjectKeyLayout keys, CancellationToken cancellationToken)
     {
-        await _scheduler.Host.Reader.ReadBarrierAsync(cancellationToken).InPlace();
+        await _scheduler.HostServices.Reader.ReadBarrierAsync(cancellationToken).InPlace();
         try
         {
-            return _scheduler.Host.Reader.Count(keys.WatchedRange, revision: 0) > 0
-                ? new StoredObjectReader(_scheduler.Host.Reader, keys).ReadLog()
+            return _scheduler.HostServices.Reader.Count(keys.WatchedRange, revision: 0) > 0
+                ? new StoredObjectReader(_scheduler.HostServices.Reader, keys).ReadLog()
                 : throw NotAppliedError($"There is no object '{keys.Name}'.");
         }
         catch (InvalidDataException invalid)

@@ -21,7 +21,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
 
     internal ReplicatedObject(ObjectReplicaScheduler scheduler, string name, ObjectCodec<TState> codec)
     {
-        (_host, Name, _codec) = (scheduler.Host, name, codec);
+        (_host, Name, _codec) = (scheduler.HostServices, name, codec);
         _runner = new ObjectReplicaRunner<TState>(scheduler, new ObjectKeyLayout(name), codec);
     }
 
@@ -120,7 +120,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// The snapshot would change the state, or drop data that a later build stored. No snapshot is stored, and the commands are kept.
     /// </exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
-        _runner.Replica.Snapshots.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpointMarker, cancellationToken);
+        _runner.Replica.SnapshotManager.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpointMarker, cancellationToken);
 
     /// <summary>Closes this replica. Closing the store does so too. The object's data stays in the store.</summary>
     /// <remarks>If commands are still newer than the snapshot when the store closes, the store replays them once to store a snapshot.</remarks>
@@ -147,9 +147,9 @@ public sealed class ReplicatedObject<TState> : IDisposable
         }
         PendingObjectCall<TState, TResult> call = new(null, apply, _host.WaiterTaskOptions)
         {
-            Command = bytes,
-            CommandCopy = commandCopy,
-            HasResult = hasResult,
+            SerializedCommand = bytes,
+            DeserializedCommand = commandCopy,
+            ExpectsResult = hasResult,
         };
         call.RegisterCancellation(cancellationToken);
         _runner.Sender.Add(call);

@@ -13,32 +13,35 @@ internal static class RetryClassifier
         ["etcdserver: corrupt cluster"] = NotApplied(RaftKvError.Storage),
         ["etcdserver: not leader"] = NotApplied(RaftKvError.NotLeader),
         ["etcdserver: bad leader transferee"] = NotApplied(RaftKvError.InvalidTarget),
-        ["etcdserver: no leader"] = NotApplied(RaftKvError.NoLeader, Retry.Later),
-        [WriteStatusMessages.TooManyRequests] = NotApplied(RaftKvError.Busy, Retry.Later),
-        ["etcdserver: not capable"] = NotApplied(RaftKvError.FormatNotActive, Retry.OnAnotherMember),
-        ["etcdserver: rpc not supported for learner"] = NotApplied(RaftKvError.NoLeader, Retry.OnAnotherMember),
-        [WriteStatusMessages.UnsupportedOnWitness] = NotApplied(RaftKvError.Witness, Retry.OnAnotherMember),
-        ["etcdserver: invalid auth token"] = NotApplied(RaftKvError.AccessDenied, Retry.WithNewToken),
-        ["etcdserver: revision of auth store is old"] = NotApplied(RaftKvError.AccessDenied, Retry.WithNewToken),
-        ["etcdserver: user name is empty"] = NotApplied(RaftKvError.AccessDenied, Retry.WithNewToken),
+        ["etcdserver: no leader"] = NotApplied(RaftKvError.NoLeader, RetryMode.Later),
+        [WriteStatusMessages.TooManyRequests] = NotApplied(RaftKvError.Busy, RetryMode.Later),
+        ["etcdserver: not capable"] = NotApplied(RaftKvError.FormatNotActive, RetryMode.OnAnotherMember),
+        ["etcdserver: rpc not supported for learner"] = NotApplied(RaftKvError.NoLeader, RetryMode.OnAnotherMember),
+        [WriteStatusMessages.UnsupportedOnWitness] = NotApplied(RaftKvError.Witness, RetryMode.OnAnotherMember),
+        ["etcdserver: invalid auth token"] = NotApplied(RaftKvError.AccessDenied, RetryMode.WithNewToken),
+        ["etcdserver: revision of auth store is old"] = NotApplied(RaftKvError.AccessDenied, RetryMode.WithNewToken),
+        ["etcdserver: user name is empty"] = NotApplied(RaftKvError.AccessDenied, RetryMode.WithNewToken),
         // The outcome is unknown, because etcd may detect the full store only while applying the write, and then still applies it.
-        ["etcdserver: mvcc: database space exceeded"] = new(RaftKvError.NoSpace, Retry.Never, WriteOutcome.Unknown),
+        ["etcdserver: mvcc: database space exceeded"] = new(RaftKvError.NoSpace, RetryMode.Never, WriteOutcome.Unknown),
         [WriteStatusMessages.UnknownSession] = NotApplied(RaftKvError.Timeout),
-        [WriteStatusMessages.ResponseTooLarge] = NotApplied(RaftKvError.AnswerTooLarge) with { CoversEarlierAttempts = true },
-        [WriteStatusMessages.ResponseLostStoreUnchanged] = NotApplied(RaftKvError.AnswerTooLarge, Retry.Later) with { CoversEarlierAttempts = true },
-        [WriteStatusMessages.ResponseLostStoreChanged] = new(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
-        [WriteStatusMessages.ResponseLostBranchUnknown] = new(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Unknown),
-        [WriteStatusMessages.ResponseNotKept] = new(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
-        ["etcdserver: server stopped"] = new(RaftKvError.Stopped, Retry.Later, WriteOutcome.Unknown),
+        [WriteStatusMessages.ResponseTooLarge] = NotApplied(RaftKvError.AnswerTooLarge) with { OutcomeCoversEarlierAttempts = true },
+        [WriteStatusMessages.ResponseLostStoreUnchanged] = NotApplied(RaftKvError.AnswerTooLarge, RetryMode.Later) with
+        {
+            OutcomeCoversEarlierAttempts = true,
+        },
+        [WriteStatusMessages.ResponseLostStoreChanged] = new(RaftKvError.AnswerTooLarge, RetryMode.Never, WriteOutcome.Applied),
+        [WriteStatusMessages.ResponseLostBranchUnknown] = new(RaftKvError.AnswerTooLarge, RetryMode.Never, WriteOutcome.Unknown),
+        [WriteStatusMessages.ResponseNotKept] = new(RaftKvError.AnswerTooLarge, RetryMode.Never, WriteOutcome.Applied),
+        ["etcdserver: server stopped"] = new(RaftKvError.Stopped, RetryMode.Later, WriteOutcome.Unknown),
     };
 
     /// <summary>No response was received, but the request may have reached the server.</summary>
-    public static RetryDecision NoResponse => new(RaftKvError.Timeout, Retry.Later, WriteOutcome.Unknown);
+    public static RetryDecision NoResponse => new(RaftKvError.Timeout, RetryMode.Later, WriteOutcome.Unknown);
 
     /// <summary>Returns the verdict for a status message, or null if the message is not a known one.</summary>
     public static RetryDecision? Find(string statusText) =>
         DecisionsByStatusText.TryGetValue(statusText, out RetryDecision decision) ? decision : null;
 
     /// <summary>Creates the verdict for an attempt that changed nothing.</summary>
-    public static RetryDecision NotApplied(RaftKvError error, Retry retry = Retry.Never) => new(error, retry, WriteOutcome.NotApplied);
+    public static RetryDecision NotApplied(RaftKvError error, RetryMode retry = RetryMode.Never) => new(error, retry, WriteOutcome.NotApplied);
 }

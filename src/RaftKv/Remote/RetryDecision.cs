@@ -1,7 +1,7 @@
 namespace RaftKv;
 
 /// <summary>How a failed request may be retried.</summary>
-internal enum Retry : byte
+internal enum RetryMode : byte
 {
     /// <summary>Do not retry: the request would fail again on any member.</summary>
     Never = 0,
@@ -18,15 +18,15 @@ internal enum Retry : byte
 
 /// <summary>The classification of a failed attempt.</summary>
 /// <param name="Error">Why the attempt failed.</param>
-/// <param name="Retry">How the request may be retried.</param>
+/// <param name="RetryMode">How the request may be retried.</param>
 /// <param name="Outcome">Whether a write may have been applied.</param>
-internal readonly record struct RetryDecision(RaftKvError Error, Retry Retry, WriteOutcome Outcome)
+internal readonly record struct RetryDecision(RaftKvError Error, RetryMode RetryMode, WriteOutcome Outcome)
 {
     /// <summary>Whether the outcome comes from the session's record of the write, and so covers all earlier attempts too.</summary>
-    public bool CoversEarlierAttempts { get; init; }
+    public bool OutcomeCoversEarlierAttempts { get; init; }
 
     /// <summary>Whether the write's outcome is unknown after this attempt. <paramref name="wasInDoubt"/> is whether it was unknown before.</summary>
-    public bool LeavesOutcomeUnknown(bool wasInDoubt) => (wasInDoubt && !CoversEarlierAttempts) || Outcome == WriteOutcome.Unknown;
+    public bool LeavesOutcomeUnknown(bool wasInDoubt) => (wasInDoubt && !OutcomeCoversEarlierAttempts) || Outcome == WriteOutcome.Unknown;
 
     /// <summary>The outcome for the caller if this attempt is the last one.</summary>
     public WriteOutcome OutcomeFor(bool isInDoubt) =>

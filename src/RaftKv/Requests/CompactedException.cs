@@ -19,12 +19,12 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     public long CompactedRevision => compactedRevision;
 
     /// <summary>The key whose old value was dropped, or null if that is not known to be the reason.</summary>
-    internal string? DroppedKey { get; private init; }
+    internal string? KeyOfDroppedValue { get; private init; }
 
     /// <summary>For a read of a value that the history does not keep. The key is null if the server has not reported it.</summary>
     internal static CompactedException ForDroppedValue(long revision, long readableRevision, string? key) => new(revision, readableRevision)
     {
-        DroppedKey = key,
+        KeyOfDroppedValue = key,
         Reason = (key is null
             ? $"Revision {revision} has been compacted, or a value in the range was dropped from the history"
             : $"The value of '{key}' at revision {revision} was dropped from the history") + " (DropOldValuesAsync). Read the current revision.",

@@ -97,7 +97,7 @@ public sealed class KeyRange
     internal static KeyRange SingleWithoutCopy(ReadOnlyMemory<byte> key) => new(key, null, isSingle: true);
 
     /// <summary>Returns the rest of the range after a page that ended with <paramref name="lastKey"/>.</summary>
-    internal KeyRange After(ReadOnlyMemory<byte> lastKey)
+    internal KeyRange RemainderAfter(ReadOnlyMemory<byte> lastKey)
     {
         byte[] nextKey = new byte[lastKey.Length + 1];
         lastKey.Span.CopyTo(nextKey);

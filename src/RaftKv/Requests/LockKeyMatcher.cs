@@ -23,7 +23,7 @@ internal static class LockKeyMatcher
     }
 
     /// <summary>Whether a key could be a contender's key, judging only by its name.</summary>
-    public static bool CouldMatch(KeyValue pair) =>
+    public static bool HasLockKeyName(KeyValue pair) =>
         TryReadHexadecimal(LastPathSegment(pair.Key.Span), out _)
         || long.TryParse(LastPathSegment(pair.Key.Span), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
 

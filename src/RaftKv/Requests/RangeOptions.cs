@@ -41,12 +41,12 @@ public sealed class RangeOptions : ReadOptions
     /// <value>Default 0, for no filter.</value>
     public long CreateRevisionMax { get; init; }
 
-    internal bool IsSorted => SortBy != SortBy.Key || Descending;
+    internal bool HasNonDefaultOrder => SortBy != SortBy.Key || Descending;
 
     internal bool HasRevisionFilter => (ModRevisionMin | ModRevisionMax | CreateRevisionMin | CreateRevisionMax) != 0;
 
     /// <summary>Whether the options use only features of the first state machine format.</summary>
-    internal bool FitsFirstFormat => !CountOnly && !IsSorted && !HasRevisionFilter;
+    internal bool FitsFirstMachineFormat => !CountOnly && !HasNonDefaultOrder && !HasRevisionFilter;
 
     internal bool PassesFilter(KeyValue pair) => pair.ModRevision >= ModRevisionMin && pair.CreateRevision >= CreateRevisionMin
         && (ModRevisionMax == 0 || pair.ModRevision <= ModRevisionMax)

@@ -3,10 +3,10 @@ namespace RaftKv.Transactions;
 /// <summary>Stores a value under a key.</summary>
 public sealed class PutOperation : Operation
 {
-    internal PutOperation(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions options) => Set(key, value, options);
+    internal PutOperation(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions options) => ResetForReuse(key, value, options);
 
     // Mutates the operation for reuse. Call it only on an instance that is not shared.
-    internal void Set(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions options)
+    internal void ResetForReuse(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions options)
     {
         Key = key;
         Value = value;
@@ -38,5 +38,5 @@ public sealed class PutOperation : Operation
     /// <summary>Whether the key, which must exist, keeps its lease.</summary>
     public bool KeepsLease { get; private set; }
 
-    internal bool IsPlain => Lease == 0 && !KeepsValue && !KeepsLease;
+    internal bool HasNoLeaseOrKeepOptions => Lease == 0 && !KeepsValue && !KeepsLease;
 }

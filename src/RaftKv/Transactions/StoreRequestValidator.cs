@@ -99,7 +99,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
             throw new InvalidRequestException(
                 RequestError.LimitOutOfRange, $"PageSize is {options.PageSize}, but must be between 1 and 100,000.");
         }
-        if (options.IsSorted || options.CountOnly)
+        if (options.HasNonDefaultOrder || options.CountOnly)
         {
             throw new InvalidRequestException(RequestError.Contradiction,
                 "Paged reads are always in key order. Use RangeAsync for SortBy, Descending and CountOnly.");
@@ -128,7 +128,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
     {
         ArgumentNullException.ThrowIfNull(transaction);
         CheckTransactionLimits(transaction, transactionOperationsMax, depth: 0);
-        WriteSet.CheckNoDuplicateWrites(transaction);
+        BranchWriteSet.CheckNoDuplicateWrites(transaction);
     }
 
     private void CheckTransactionLimits(Transaction transaction, int operationsLeft, int depth)

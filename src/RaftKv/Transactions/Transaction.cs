@@ -23,7 +23,7 @@ public sealed class Transaction
         Failure = failure;
         // Computed here rather than on demand, because recursing into a deeply nested transaction could overflow the stack.
         IsReadOnly = success.All(IsRead) && failure.All(IsRead);
-        HasTimeToLive = success.Any(Expires) || failure.Any(Expires);
+        HasTimeToLive = success.Any(OperationHasTimeToLive) || failure.Any(OperationHasTimeToLive);
         ReadsHistory = success.Any(IsHistoryRead) || failure.Any(IsHistoryRead);
         PutBytesMax = Math.Max(SumPutBytes(success), SumPutBytes(failure));
     }
@@ -76,7 +76,7 @@ public sealed class Transaction
         ? operations
         : Array.ConvertAll(operations, static operation => (operation as TransactionOperation)?.WithoutOptionalWrites ?? operation);
 
-    private static bool Expires(Operation? operation) => operation is { HasTimeToLive: true };
+    private static bool OperationHasTimeToLive(Operation? operation) => operation is { HasTimeToLive: true };
 
     private static bool IsHistoryRead(Operation? operation) => operation is { ReadsHistory: true };
 

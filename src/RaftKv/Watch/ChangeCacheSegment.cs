@@ -20,7 +20,7 @@ internal sealed class ChangeCacheSegment
     /// <summary>Creates a part from the changes in the revision range [start, end).</summary>
     public ChangeCacheSegment(ChangeBatch batch, long start, long end, WatchedKeyCoverage coverage)
     {
-        (StartRevision, EndRevision, Coverage) = (start, end, coverage);
+        (StartRevision, EndRevisionExclusive, Coverage) = (start, end, coverage);
         _changes = [.. batch.Changes.Where(change => change.Revision < end).Select(WatchEvent.Of)];
         SizeBytes = OverheadBytes + _changes.Sum(change =>
             OverheadBytes + change.Key.Length + (change.Current?.Value.Length ?? 0L) + (change.Previous?.Value.Length ?? 0L));
@@ -28,7 +28,7 @@ internal sealed class ChangeCacheSegment
 
     public long StartRevision { get; }
 
-    public long EndRevision { get; private set; }
+    public long EndRevisionExclusive { get; private set; }
 
     public long SizeBytes { get; private set; }
 
@@ -43,7 +43,8 @@ internal sealed class ChangeCacheSegment
         if (!fits || !ReferenceEquals(Coverage, next.Coverage))
             return false;
         _changes.AddRange(next._changes);
-        (EndRevision, SizeBytes, _keyIndex) = (next.EndRevision, SizeBytes + next.SizeBytes - OverheadBytes, next._changes.Count == 0
+        (EndRevisionExclusive, SizeBytes, _keyIndex) = (next.EndRevisionExclusive, SizeBytes + next.SizeBytes - OverheadBytes,
+            next._changes.Count == 0
             ? _keyIndex
             : null);
         return true;

@@ -48,7 +48,7 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvid
             }
             catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
             {
-                if (await signal.DelayAsync(WatchHub.RepairRetryDelay, time).ConfigureAwait(false) is { } closeReason)
+                if (await signal.DelayAsync(WatchHub.RetryDelayDuringRebuild, time).ConfigureAwait(false) is { } closeReason)
                     throw closeReason;
                 cancellationToken.ThrowIfCancellationRequested();
             }

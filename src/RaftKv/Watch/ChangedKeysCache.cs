@@ -22,7 +22,7 @@ internal sealed class ChangedKeysCache(long bytesMax)
         // The lock is held during the read, because a waiting thread most likely needs the same page.
         lock (_lock)
         {
-            int index = _pages.FindLastIndex(cached => cached.StartRevision <= revision && revision < cached.EndRevision);
+            int index = _pages.FindLastIndex(cached => cached.StartRevision <= revision && revision < cached.EndRevisionExclusive);
             if (index >= 0)
             {
                 _pages.Add(page = _pages[index]);

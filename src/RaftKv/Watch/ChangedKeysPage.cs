@@ -40,13 +40,13 @@ internal sealed class ChangedKeysPage
         _changes = [.. changes.TakeWhile(change => change.Revision < endRevision)];
         _concatenatedKeys = keys.WrittenSpan[..(_changes.Length == 0 ? 0 : _changes[^1].KeyEnd)].ToArray();
         _keyIndex = endRevision > start ? new ChangesByKeyIndex(_changes.Length, KeyAt) : null;
-        (StartRevision, EndRevision) = (start, Math.Max(endRevision, start + 1));
+        (StartRevision, EndRevisionExclusive) = (start, Math.Max(endRevision, start + 1));
     }
 
     public long StartRevision { get; }
 
     /// <summary>The revision after the last one.</summary>
-    public long EndRevision { get; }
+    public long EndRevisionExclusive { get; }
 
     public long SizeBytes => 256 + _concatenatedKeys.Length + ((long)_changes.Length * ChangeOverheadBytes);
 

@@ -17,10 +17,10 @@ internal sealed class RecentChangeWindow(long bytesMax)
     private (Watcher? For, long From, WatchBatch? Batch) _lastBatch;
 
     /// <summary>The first revision that is covered.</summary>
-    public long StartRevision => _segments.First?.Value.StartRevision ?? EndRevision;
+    public long StartRevision => _segments.First?.Value.StartRevision ?? EndRevisionExclusive;
 
     /// <summary>The revision after the last one that is covered.</summary>
-    public long EndRevision { get; private set; }
+    public long EndRevisionExclusive { get; private set; }
 
     /// <summary>The bytes that can be added without evicting anything.</summary>
     public long BytesLeft => bytesMax - _totalBytes;
@@ -29,18 +29,18 @@ internal sealed class RecentChangeWindow(long bytesMax)
     public void Reset(long endRevision)
     {
         _segments.Clear();
-        (_totalBytes, EndRevision, _lastBatch) = (0, endRevision, default);
+        (_totalBytes, EndRevisionExclusive, _lastBatch) = (0, endRevision, default);
     }
 
-    /// <summary>Appends changes that were read starting at <see cref="EndRevision"/>.</summary>
+    /// <summary>Appends changes that were read starting at <see cref="EndRevisionExclusive"/>.</summary>
     /// <returns>The changes.</returns>
     public IReadOnlyList<WatchEvent> Append(ChangeBatch batch, WatchedKeyCoverage coverage)
     {
-        ChangeCacheSegment segment = new(batch, EndRevision, batch.NextRevision, coverage);
+        ChangeCacheSegment segment = new(batch, EndRevisionExclusive, batch.NextRevision, coverage);
         long bytesBefore = _segments.Last?.Value.SizeBytes ?? 0;
         bool isMerged = _segments.Last?.Value.TryAppend(segment, bytesMax / 16) == true;
         _totalBytes += isMerged ? _segments.Last!.Value.SizeBytes - bytesBefore : _segments.AddLast(segment).Value.SizeBytes;
-        (EndRevision, _lastBatch) = (segment.EndRevision, default);
+        (EndRevisionExclusive, _lastBatch) = (segment.EndRevisionExclusive, default);
         while (_totalBytes > bytesMax)
         {
             _totalBytes -= _segments.First!.Value.SizeBytes;
@@ -78,7 +78,7 @@ internal sealed class RecentChangeWindow(long bytesMax)
     // Returns the next revision to read, or 0 if the window does not cover the watch.
     private long CollectChanges(Watcher watcher, List<WatchEvent> events)
     {
-        if (watcher.NextRevision < StartRevision || watcher.NextRevision >= EndRevision)
+        if (watcher.NextRevision < StartRevision || watcher.NextRevision >= EndRevisionExclusive)
             return 0;
         bool needsPreviousValues = watcher.Options.IncludePrevious;
         long bytes = 0;
@@ -100,6 +100,6 @@ internal sealed class RecentChangeWindow(long bytesMax)
                     events.Add(needsPreviousValues || change.Previous is null ? change : change.WithoutPrevious);
             }
         }
-        return EndRevision;
+        return EndRevisionExclusive;
     }
 }

@@ -47,7 +47,7 @@ public sealed class WatchEvent
         Kind = KindOf(change.Kind),
         Key = change.Current.Key,
         Revision = change.Revision,
-        Current = change.Kind == ChangeKind.Put ? MvccQueries.ToPair(change.Current) : null,
-        Previous = change.Previous is null ? null : MvccQueries.ToPair(change.Previous),
+        Current = change.Kind == ChangeKind.Put ? MvccQueryAdapter.ToPair(change.Current) : null,
+        Previous = change.Previous is null ? null : MvccQueryAdapter.ToPair(change.Previous),
     };
 }

@@ -39,7 +39,7 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
         ScanCount += changedKeysCache.GetOrRead(view, watcher.NextRevision, out ChangedKeysPage page) ? 1 : 0;
         if (page.RevisionsOf(watcher.Keys) is not { } revisions)
             return null;
-        long endRevision = Math.Min(page.EndRevision, view.Revision + 1);
+        long endRevision = Math.Min(page.EndRevisionExclusive, view.Revision + 1);
         foreach (long revision in revisions.Where(revision => revision >= watcher.NextRevision && revision < endRevision))
         {
             if (_bytesRead >= watcher.Options.BatchBytesMax || Read(revision, changesMax: 1) == revision)
@@ -54,8 +54,8 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
         ChangeBatch batch = view.ReadChanges(new ChangeQuery
         {
             FromRevision = fromRevision,
-            Key = MvccQueries.EncodeStart(watcher.Keys),
-            RangeEnd = MvccQueries.EncodeEnd(watcher.Keys),
+            Key = MvccQueryAdapter.EncodeStart(watcher.Keys),
+            RangeEnd = MvccQueryAdapter.EncodeEnd(watcher.Keys),
             WithPrevious = watcher.Options.IncludePrevious,
             BytesMax = watcher.Options.BatchBytesMax,
             ChangesMax = changesMax,

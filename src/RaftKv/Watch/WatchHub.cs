@@ -17,12 +17,12 @@ namespace RaftKv.Watch;
 internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreMemory memory, TimeProvider time, TaskCreationOptions waiterOptions)
 {
     /// <summary>The retry interval while the member's state is being rebuilt.</summary>
-    public static readonly TimeSpan RepairRetryDelay = TimeSpan.FromMilliseconds(200);
+    public static readonly TimeSpan RetryDelayDuringRebuild = TimeSpan.FromMilliseconds(200);
 
     private const long ReadBytesMax = 1024 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly WatchIndex _index = new();
+    private readonly WaitingWatcherIndex _index = new();
     private readonly RecentChangeWindow _window = new(memory.WatchCacheBytes);
     private readonly HashSet<WatchSet> _watchSets = [];
     private int _watchCount;
@@ -30,7 +30,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private bool _isFollowingStore;
     private MvccStore? _store;
     private ChangedKeysCache? _changedKeysCache;
-    private long _readCount;
+    private long _historyReadCount;
 
     // The oldest revision to which the cache of recent changes can be extended. Older changes would exceed its size limit.
     private long _oldestCacheableRevision;
@@ -39,16 +39,16 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     public int WatchCount => Volatile.Read(ref _watchCount);
 
     /// <summary>The number of history reads, both shared and for single watches.</summary>
-    public long ReadCount => Volatile.Read(ref _readCount);
+    public long HistoryReadCount => Volatile.Read(ref _historyReadCount);
 
     // The largest revision that is read once for all watches. A larger one would be evicted from the window immediately.
-    private long SharedRevisionBytesMax => Math.Max(memory.WatchCacheBytes, 4 * ReadBytesMax);
+    private long CacheableRevisionBytesMax => Math.Max(memory.WatchCacheBytes, 4 * ReadBytesMax);
 
     /// <summary>Called when the store was replaced by one at the given revision. Discards the window, which describes the old store.</summary>
     public void OnStoreReplaced(long revision)
     {
         lock (_lock)
-            ResetWindow(Math.Min(_window.EndRevision, revision + 1));
+            ResetWindow(Math.Min(_window.EndRevisionExclusive, revision + 1));
     }
 
     public void AddSet(WatchSet set)
@@ -85,14 +85,14 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     }
 
     /// <summary>Copies the changes that a compaction is about to remove into the window, as far as they fit. Runs on the apply thread.</summary>
-    public void ReadBeforeCompaction(MvccStore store)
+    public void CacheChangesBeforeCompaction(MvccStore store)
     {
         if (WatchCount == 0)
             return;
         List<Watcher> watchersToWake = [];
         try
         {
-            for (long bytesLeft = SharedRevisionBytesMax; bytesLeft > 0 && IsWindowBehind(store) && TryAdvanceWindow(store, watchersToWake);)
+            for (long bytesLeft = CacheableRevisionBytesMax; bytesLeft > 0 && IsWindowBehind(store) && TryAdvanceWindow(store, watchersToWake);)
                 bytesLeft -= ReadBytesMax;
         }
         catch (StorageException)
@@ -108,7 +108,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         List<Watcher> watchersToWake = [];
         lock (_lock)
-            _index.TakeAll(_window.EndRevision, watchersToWake);
+            _index.TakeAll(_window.EndRevisionExclusive, watchersToWake);
         foreach (Watcher watcher in watchersToWake)
             watcher.Wake();
     }
@@ -119,7 +119,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         {
             if (--_watchCount > 0)
                 return;
-            ResetWindow(_window.EndRevision);
+            ResetWindow(_window.EndRevisionExclusive);
             (_coverage, _changedKeysCache) = (WatchedKeyCoverage.None, null);
         }
     }
@@ -159,9 +159,9 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
                 return false;
             startsFollowing = !_isFollowingStore;
             _isFollowingStore = true;
-            if (startsFollowing && _window.EndRevision <= signal.Revision)
+            if (startsFollowing && _window.EndRevisionExclusive <= signal.Revision)
                 ResetWindow(signal.Revision + 1);
-            isWaiting = watcher.NextRevision >= _window.EndRevision;
+            isWaiting = watcher.NextRevision >= _window.EndRevisionExclusive;
             if (isWaiting)
                 _index.Add(watcher);
         }
@@ -194,7 +194,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         lock (_lock)
         {
-            long endRevision = _isFollowingStore ? _window.EndRevision : signal.Revision + 1;
+            long endRevision = _isFollowingStore ? _window.EndRevisionExclusive : signal.Revision + 1;
             return watchers.Any(watcher => watcher.ListNode.List is null || watcher.NextRevision > endRevision) ? 0 : endRevision - 1;
         }
     }
@@ -206,7 +206,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         // Most watches find their changes in the window, and need not access the store.
         WatchBatch? batch;
         lock (_lock)
-            batch = watcher.HasStarted && reader.CanServe(_store) ? _window.CollectChanges(watcher) : null;
+            batch = watcher.HasStarted && reader.CanStillServeFrom(_store) ? _window.CollectChanges(watcher) : null;
         batch ??= ReadStore(watcher);
         (watcher.NextRevision, watcher.HasStarted) = (batch.Revision + 1, true);
         return batch;
@@ -215,10 +215,10 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private bool IsWindowBehind(MvccStore store)
     {
         lock (_lock)
-            return _isFollowingStore && _window.EndRevision <= store.Revision;
+            return _isFollowingStore && _window.EndRevisionExclusive <= store.Revision;
     }
 
-    private WatchBatch ReadStore(Watcher watcher) => reader.WithStore(store =>
+    private WatchBatch ReadStore(Watcher watcher) => reader.WithPinnedStore(store =>
     {
         // A new watch is rejected for a compacted revision, even if the window still has it. A running watch may use the window, so that it misses
         // nothing. A new watch also bypasses the window at the compacted revision itself, whose previous values were discarded.
@@ -238,7 +238,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         using MvccReadTransaction view = store.BeginRead();
         WatchHistoryReader historyReader = new(view, watcher, memory.AnswerBytes);
         WatchBatch changes = historyReader.Read(changedKeysCache);
-        Interlocked.Add(ref _readCount, historyReader.ScanCount);
+        Interlocked.Add(ref _historyReadCount, historyReader.ScanCount);
         return changes;
     });
 
@@ -252,13 +252,13 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             long storeGeneration = signal.StoreGeneration;
             long endRevision;
             lock (_lock)
-                endRevision = _window.EndRevision;
+                endRevision = _window.EndRevisionExclusive;
             bool isClosed = await signal.WaitForRevisionAsync(endRevision, storeGeneration, default).ConfigureAwait(false) is not null;
             keepsRunning = !isClosed && await TryAdvanceWindowAsync(watchersToWake).ConfigureAwait(false);
             lock (_lock)
             {
                 if (!keepsRunning)
-                    _index.TakeAll(_window.EndRevision, watchersToWake);
+                    _index.TakeAll(_window.EndRevisionExclusive, watchersToWake);
                 keepsRunning &= _watchCount > 0;
                 _isFollowingStore = keepsRunning;
             }
@@ -272,11 +272,11 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         try
         {
-            return reader.WithStore(store => TryAdvanceWindow(store, watchersToWake));
+            return reader.WithPinnedStore(store => TryAdvanceWindow(store, watchersToWake));
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
-            return await signal.DelayAsync(RepairRetryDelay, time).ConfigureAwait(false) is null;
+            return await signal.DelayAsync(RetryDelayDuringRebuild, time).ConfigureAwait(false) is null;
         }
         catch (Exception)
         {
@@ -292,10 +292,10 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             ResetIfStoreReplaced(store);
             if (_watchCount == 0)
                 return true;
-            ChangeBatch changes = Read(store, _coverage.QueryFrom(_window.EndRevision, ReadBytesMax, SharedRevisionBytesMax));
+            ChangeBatch changes = Read(store, _coverage.QueryFrom(_window.EndRevisionExclusive, ReadBytesMax, CacheableRevisionBytesMax));
             if (changes.Status == RevisionStatus.Compacted)
                 return false;
-            if (changes.NextRevision > _window.EndRevision)
+            if (changes.NextRevision > _window.EndRevisionExclusive)
                 _index.TakeProgressWatchers(watchersToWake);
             foreach (WatchEvent change in _window.Append(changes, _coverage))
                 _index.TakeMatching(change, watchersToWake);
@@ -308,7 +308,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     // Skips a revision that is too large for the window. Only its keys are read, to wake the matching watches, which then read it themselves.
     private void SkipLargeRevision(MvccStore store, List<Watcher> watchersToWake)
     {
-        long largeRevision = _window.EndRevision;
+        long largeRevision = _window.EndRevisionExclusive;
         using MvccReadTransaction view = store.BeginRead();
         if (largeRevision < view.CompactedRevision)
             return;
@@ -327,7 +327,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         if (_store != store)
         {
-            ResetWindow(Math.Min(_window.EndRevision, store.Revision + 1));
+            ResetWindow(Math.Min(_window.EndRevisionExclusive, store.Revision + 1));
             (_store, _changedKeysCache) = (store, null);
         }
     }
@@ -344,14 +344,14 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         bool isWorthCaching = _watchCount > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;
         if (!isWorthCaching || fromRevision < _oldestCacheableRevision || fromRevision < store.CompactedRevision)
             return;
-        ChangeBatch changes = Read(store, _coverage.QueryFrom(fromRevision, _window.BytesLeft, SharedRevisionBytesMax));
+        ChangeBatch changes = Read(store, _coverage.QueryFrom(fromRevision, _window.BytesLeft, CacheableRevisionBytesMax));
         if (!_window.TryPrepend(changes, fromRevision, _coverage))
             _oldestCacheableRevision = changes.NextRevision + (changes.IsNextTooLarge ? 1 : 0);
     }
 
     private ChangeBatch Read(MvccStore store, ChangeQuery query)
     {
-        Interlocked.Increment(ref _readCount);
+        Interlocked.Increment(ref _historyReadCount);
         using MvccReadTransaction snapshot = store.BeginRead();
         return snapshot.ReadChanges(query);
     }

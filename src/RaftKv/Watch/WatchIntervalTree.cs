@@ -16,20 +16,20 @@ internal sealed class WatchIntervalTree
     public long VisitedNodeCount { get; private set; }
 
     /// <summary>Adds a group. No other group in the tree may have the same range.</summary>
-    public void Add(WatcherGroup group)
+    public void Add(KeyRangeWatcherGroup group)
     {
         (Node? leftTree, Node? rightTree) = Split(_root, group.Keys);
         _root = Join(Join(leftTree, new Node(group, _priorityGenerator.Next(int.MaxValue))), rightTree);
     }
 
-    public void Remove(WatcherGroup group) => _root = Remove(_root!, group);
+    public void Remove(KeyRangeWatcherGroup group) => _root = Remove(_root!, group);
 
     public void Clear() => _root = null;
 
     /// <summary>Collects the groups whose ranges contain a key.</summary>
-    public void Find(ReadOnlySpan<byte> key, List<WatcherGroup> matchingGroups) => Find(_root, key, matchingGroups);
+    public void Find(ReadOnlySpan<byte> key, List<KeyRangeWatcherGroup> matchingGroups) => Find(_root, key, matchingGroups);
 
-    private void Find(Node? node, ReadOnlySpan<byte> key, List<WatcherGroup> matchingGroups)
+    private void Find(Node? node, ReadOnlySpan<byte> key, List<KeyRangeWatcherGroup> matchingGroups)
     {
         for (; node is not null; node = node.Right)
         {
@@ -44,7 +44,7 @@ internal sealed class WatchIntervalTree
         }
     }
 
-    private static Node? Remove(Node node, WatcherGroup group)
+    private static Node? Remove(Node node, KeyRangeWatcherGroup group)
     {
         if (node.Group == group)
             return Join(node.Left, node.Right);
@@ -80,9 +80,9 @@ internal sealed class WatchIntervalTree
             ? leftEnd.Span.SequenceCompareTo(rightEnd.Span)
             : right.End.HasValue.CompareTo(left.End.HasValue);
 
-    private sealed class Node(WatcherGroup group, int priority)
+    private sealed class Node(KeyRangeWatcherGroup group, int priority)
     {
-        public WatcherGroup Group { get; } = group;
+        public KeyRangeWatcherGroup Group { get; } = group;
 
         public int Priority => priority;
 

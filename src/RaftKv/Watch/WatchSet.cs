@@ -179,7 +179,7 @@ public sealed class WatchSet : IDisposable
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
-            _ = WakeLaterAsync(watcher);
+            _ = WakeAfterRetryDelayAsync(watcher);
             return null;
         }
         catch
@@ -195,9 +195,9 @@ public sealed class WatchSet : IDisposable
     }
 
     // Retries a watch while the member's state is being rebuilt. The watch resumes at the same revision.
-    private async Task WakeLaterAsync(Watcher watcher)
+    private async Task WakeAfterRetryDelayAsync(Watcher watcher)
     {
-        await _signal.DelayAsync(WatchHub.RepairRetryDelay, _time).ConfigureAwait(false);
+        await _signal.DelayAsync(WatchHub.RetryDelayDuringRebuild, _time).ConfigureAwait(false);
         Wake(watcher);
     }
 

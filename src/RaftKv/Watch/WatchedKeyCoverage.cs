@@ -23,8 +23,8 @@ internal sealed record WatchedKeyCoverage(KeyRange? Keys, bool IncludesPreviousV
     public ChangeQuery QueryFrom(long revision, long bytesMax, long revisionBytesMax) => new()
     {
         FromRevision = revision,
-        Key = MvccQueries.EncodeStart(Keys!),
-        RangeEnd = MvccQueries.EncodeEnd(Keys!),
+        Key = MvccQueryAdapter.EncodeStart(Keys!),
+        RangeEnd = MvccQueryAdapter.EncodeEnd(Keys!),
         WithPrevious = IncludesPreviousValues,
         BytesMax = bytesMax,
         RevisionBytesMax = revisionBytesMax,

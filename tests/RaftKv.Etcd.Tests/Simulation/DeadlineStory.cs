@@ -35,7 +35,7 @@ internal sealed class DeadlineStory(ulong seed)
             .AddSingleton(store).AddSingleton<TimeProvider>(_time).AddLogging().AddMetrics().AddEtcdApi().BuildServiceProvider();
         services.GetRequiredService<EtcdMetrics>().Calls.RegisterMethod(Path, "unary");
         GrpcFastPathMiddleware calls = services.GetRequiredService<GrpcFastPathMiddleware>();
-        calls.Add<Wire.PutRequest, Wire.PutResponse>(Path, (_, _) =>
+        calls.RegisterIfKvMethod<Wire.PutRequest, Wire.PutResponse>(Path, (_, _) =>
         {
             _isServed = true;
             return Task.FromResult(new Wire.PutResponse());

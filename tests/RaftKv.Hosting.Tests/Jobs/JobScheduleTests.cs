@@ -89,11 +89,11 @@ public sealed class JobScheduleTests
             for (int step = 0; step < 300; step++)
             {
                 now = now.AddMinutes(random.Chance(0.2) ? random.Next(6000) - 3000 : random.Next(90));
-                state = state.IsAheadOf(now) ? state.Rewind(now) : state;
+                state = state.IsCursorFarAheadOf(now) ? state.RewindCursor(now) : state;
                 if (state.FindDueTime(schedule, now, seed % 2 == 0 ? MissedRuns.RunOnce : MissedRuns.RunAll) is not { } due)
                     continue;
                 Assert.True(completed.Add(due), $"Seed {seed} repeats {due:O}.");
-                state = state.Complete(schedule, due, now);
+                state = state.WithCompletedRun(schedule, due, now);
                 Assert.InRange(state.Completed.Count, 1, 8);
             }
             Assert.NotEmpty(completed);

@@ -30,10 +30,10 @@ internal sealed class SimulatedJobFleet : IDisposable
         {
             Seed = 1,
             Members = members,
-            Formats = SimulatedBuilds.Formats(SimulatedBuilds.LastBuild, 1, SimulatedBuilds.KeyValueFormatMax),
+            Formats = SimulatedBuildCatalog.SupportedFormatsOf(SimulatedBuildCatalog.LastBuild, 1, SimulatedBuildCatalog.KeyValueFormatMax),
             OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         });
-        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.ProcessFormats.Max));
+        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.ProcessSupportedFormats.Max));
         _stores = [.. _cluster.Nodes.Select(static node => KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, new()))];
         (_replicas, ClockErrors, Now) = (new Replica?[members], new TimeSpan[members], JobFleet.Time(now));
     }

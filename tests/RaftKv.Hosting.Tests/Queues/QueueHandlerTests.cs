@@ -198,7 +198,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         Assert.All(attempts, one => Assert.Equal(
             ("process traced", ActivityKind.Consumer, request.TraceId, one.Span.ParentSpanId, one.Id),
             (one.Span.DisplayName, one.Span.Kind, one.Span.TraceId, one.Span.Links.Single()
-                .Context.SpanId, one.Span.GetTagItem(QueueTracing.IdTag))));
+                .Context.SpanId, one.Span.GetTagItem(QueueTracing.MessageIdTag))));
         // Tracing does not lower the number of items that fit in a transaction.
         IEnumerable<int> many = Enumerable.Range(0, 128);
         await Store.TransactAsync(

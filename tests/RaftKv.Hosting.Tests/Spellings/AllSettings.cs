@@ -122,7 +122,7 @@ internal static class AllSettings
         if (source is "YAML" or "JSON")
             File.WriteAllText(file, source == "JSON" ? $"{{\"{name}\": {Sources.Literal(text)}}}" : $"{name}: {Yaml(text)}");
         string[] arguments = source switch { "command line" => [$"--{name}={text}"], "environment" => [], _ => [$"--config-file={file}"] };
-        Dictionary<string, string> variables = source == "environment" ? new() { [FlagDefinition.ToVariableName(name)] = text } : [];
+        Dictionary<string, string> variables = source == "environment" ? new() { [FlagDefinition.ToEnvironmentVariableName(name)] = text } : [];
         (object? value, string messages) = Catching(() =>
         {
             FlagValues values = SettingsReader.Read(arguments, variables);
@@ -136,7 +136,7 @@ internal static class AllSettings
                 _ => (object)values.GetText(name),
             }, "");
         });
-        return (value, messages.Replace(FlagDefinition.ToVariableName(name), name, StringComparison.Ordinal));
+        return (value, messages.Replace(FlagDefinition.ToEnvironmentVariableName(name), name, StringComparison.Ordinal));
     }
 
     private static string Yaml(string text) => text.StartsWith('%') || text.Contains('\n', StringComparison.Ordinal) ? Sources.Literal(text) : text;

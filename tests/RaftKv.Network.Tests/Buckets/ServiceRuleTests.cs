@@ -89,7 +89,7 @@ public sealed class ServiceRuleTests
     public async Task A_large_file_is_uploaded_in_at_most_ten_thousand_parts_of_equal_size(long bytes, long expectedBytes)
     {
         PartCounter target = new();
-        BackupTransferContext.Current = new BackupTransferContext(static _ => { }, expectedBytes);
+        BackupProgressContext.Current = new BackupProgressContext(static _ => { }, expectedBytes);
 
         await target.WriteAsync("a", new Blank(bytes), default);
 
@@ -115,7 +115,7 @@ public sealed class ServiceRuleTests
             stalls.Add(job.TimeSinceProgress);
         };
 
-        job.Start(() => job.SaveAsync("a", [new byte[4 << 20]]));
+        job.Start(() => job.WriteAndVerifyFileAsync("a", [new byte[4 << 20]]));
         await job.Completion!;
 
         Assert.InRange(time.Now, BucketRequest.IdleTimeMax, TimeSpan.MaxValue);
@@ -203,7 +203,7 @@ public sealed class ServiceRuleTests
         protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
-        protected override Task RemoveAsync(string key, CancellationToken cancellationToken) => throw new NotSupportedException();
+        protected override Task DeleteObjectAsync(string key, CancellationToken cancellationToken) => throw new NotSupportedException();
 
         protected override Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request) =>
             throw new NotSupportedException();

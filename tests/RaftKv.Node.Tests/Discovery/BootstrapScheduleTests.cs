@@ -36,36 +36,36 @@ public sealed class BootstrapScheduleTests
     {
         Replica replica = new Schedule(1).Any();
         replica.Hold(identity: 7, at: new LogIndex(4), new LogIndex(commit));
-        replica.HasCommittedIdentity = wasCommittedBefore;
-        PeerReport query = new() { Node = new NodeId(99), Incarnation = 99, RunId = 99, SupportedFormats = LogFormatRange.First };
+        replica.IsClusterIdentityCommitted = wasCommittedBefore;
+        PeerDiscoveryReport query = new() { Node = new NodeId(99), Incarnation = 99, ProcessRunId = 99, SupportedFormats = LogFormatRange.First };
         Assert.Equal(reported, replica.Finder.RespondToProbe(query, replica.Address).ClusterIdentity);
     }
 
     [Fact]
     public void A_report_round_trips_and_a_damaged_one_does_not_throw()
     {
-        Configuration bootstrap = new([new NodeId(1)], format: LibraryFormatVersions.RangeFor(1, 1).Max) { Identity = 7 };
-        PeerReport report = new()
+        Configuration bootstrap = new([new NodeId(1)], format: LibraryFormatVersions.CombineWithMachineFormats(1, 1).Max) { Identity = 7 };
+        PeerDiscoveryReport report = new()
         {
             Node = new NodeId(1),
             Incarnation = -2,
-            RunId = 3,
+            ProcessRunId = 3,
             SupportedFormats = LogFormatRange.First,
-            Address = "[fd00::1]:7001",
-            BootstrapObjection = "größer",
+            AdvertisedAddress = "[fd00::1]:7001",
+            BootstrapVetoReason = "größer",
             BootstrapProposal = bootstrap,
-            IsProposalStarted = true,
+            IsProposalBootstrapped = true,
             KnownAddresses = ["10.0.0.1:7001", "orders-1:7001"],
         };
-        byte[] bytes = PeerReportCodec.Encode(report);
-        PeerReport read = PeerReportCodec.Decode(bytes)!;
+        byte[] bytes = PeerDiscoveryReportCodec.Encode(report);
+        PeerDiscoveryReport read = PeerDiscoveryReportCodec.Decode(bytes)!;
 
         Assert.Equal(report.KnownAddresses, read.KnownAddresses);
         Assert.Equal(report, read with { KnownAddresses = report.KnownAddresses });
         for (int at = 0; at < bytes.Length; at++)
         {
-            Assert.Null(PeerReportCodec.Decode(bytes[..at]));
-            _ = PeerReportCodec.Decode([.. bytes[..at], (byte)~bytes[at], .. bytes[(at + 1)..]]);
+            Assert.Null(PeerDiscoveryReportCodec.Decode(bytes[..at]));
+            _ = PeerDiscoveryReportCodec.Decode([.. bytes[..at], (byte)~bytes[at], .. bytes[(at + 1)..]]);
         }
     }
 
@@ -135,7 +135,7 @@ public sealed class BootstrapScheduleTests
     {
         private readonly Schedule _schedule;
         private NodeId _self;
-        private PeerReport? _bound;
+        private PeerDiscoveryReport? _bound;
 
         public Replica(Schedule schedule, int number)
         {
@@ -150,9 +150,9 @@ public sealed class BootstrapScheduleTests
 
         public RaftStatus Status { get; private set; }
 
-        public bool IsRepairing => false;
+        public bool IsRepairingStorage => false;
 
-        public bool HasCommittedIdentity { get; set; }
+        public bool IsClusterIdentityCommitted { get; set; }
 
         public long Incarnation => _self.Value;
 
@@ -175,7 +175,7 @@ public sealed class BootstrapScheduleTests
             Last = new LogPosition(new Term(1), at),
             Durable = at,
             Base = LogPosition.Zero,
-            Configuration = new Configuration([_self], format: LibraryFormatVersions.RangeFor(1, 1).Max) { Identity = identity },
+            Configuration = new Configuration([_self], format: LibraryFormatVersions.CombineWithMachineFormats(1, 1).Max) { Identity = identity },
             ConfigurationIndex = at,
             Formats = Status.Formats,
             Peers = [],
@@ -189,11 +189,11 @@ public sealed class BootstrapScheduleTests
             new PeerFinderOptions
             {
                 Self = _self,
-                RunId = (long)_schedule.Random.NextUInt64(),
+                ProcessRunId = (long)_schedule.Random.NextUInt64(),
                 InitialVoterCount = _schedule.Voters,
                 MayBootstrap = true,
-                SupportedFormats = LibraryFormatVersions.RangeFor(1, 1),
-                ActivatesFormats = true,
+                SupportedFormats = LibraryFormatVersions.CombineWithMachineFormats(1, 1),
+                BootstrapsWithNewestFormat = true,
                 Address = Address,
                 StoredProposalBinding = _bound,
             },
@@ -202,26 +202,26 @@ public sealed class BootstrapScheduleTests
 
         public bool IsConnected(NodeId peer) => false;
 
-        public void StartLookup()
+        public void StartDiscoveryLookup()
         {
             PeerFinder asker = Finder;
             string[] shown = _schedule.Random.Chance(0.02) ? [_schedule.Common, _schedule.Any().Address] : [_schedule.Common];
             _schedule.Send(Address, _ => Unless(asker, () => asker.OnLookupCompleted(shown, "")));
         }
 
-        public void SendProbe(string address, PeerReport request)
+        public void SendProbe(string address, PeerDiscoveryReport request)
         {
             PeerFinder asker = Finder;
             _schedule.Send(address, requested =>
             {
                 if (requested == this && asker != Finder)
                     return;
-                PeerReport response = requested.Finder.RespondToProbe(request, address);
+                PeerDiscoveryReport response = requested.Finder.RespondToProbe(request, address);
                 _schedule.Send(Address, _ => Unless(asker, () => asker.OnProbeResponse(address, response, Address)));
             });
         }
 
-        public void PersistProposalBinding(PeerReport report) => _schedule.Proposed.Add((_bound = report).BootstrapProposal!.Identity);
+        public void PersistProposalBinding(PeerDiscoveryReport report) => _schedule.Proposed.Add((_bound = report).BootstrapProposal!.Identity);
 
         public void Bootstrap(Configuration proposal)
         {
@@ -231,7 +231,7 @@ public sealed class BootstrapScheduleTests
 
         public void SubmitChange(MembershipChange change) => Assert.Fail("Nobody leads.");
 
-        public void SetPeers(IReadOnlyDictionary<NodeId, string> peers)
+        public void SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers)
         {
             // This test sends no Raft messages.
         }
@@ -241,12 +241,12 @@ public sealed class BootstrapScheduleTests
             // The test checks only which proposals completed.
         }
 
-        public void ReportClusterMismatch(PeerReport first, PeerReport other)
+        public void ReportClusterMismatch(PeerDiscoveryReport first, PeerDiscoveryReport other)
         {
             // The test checks only which proposals completed.
         }
 
-        public void ReportDuplicateNodeId(PeerReport other) => Assert.Fail("No directory is copied.");
+        public void ReportDuplicateNodeId(PeerDiscoveryReport other) => Assert.Fail("No directory is copied.");
 
         // A result for a process that has since restarted is dropped.
         private void Unless(PeerFinder asker, Action act)

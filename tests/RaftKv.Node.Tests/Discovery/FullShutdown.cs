@@ -41,7 +41,7 @@ internal sealed class FullShutdown(PeersWorld world)
     private void Drain(SimulatedReplica replica)
     {
         world.Note($"{replica.Node.Id} gets SIGTERM");
-        replica.Node.PostInput(new DrainStartedInput(GraceTicks));
+        replica.Node.PostInput(new ApplicationDrainStartedInput(GraceTicks));
         replica.IsDraining = true;
         if (world.Random.Chance(0.3))
         {
@@ -62,7 +62,7 @@ internal sealed class FullShutdown(PeersWorld world)
     {
         world.Note($"{replica.Node.Id} has drained");
         replica.IsStopping = true;
-        DrainCompletedInput drained = new();
+        ApplicationDrainedInput drained = new();
         replica.Node.PostInput(drained);
         When(drained.WhenSafeToClose, replica, () =>
         {

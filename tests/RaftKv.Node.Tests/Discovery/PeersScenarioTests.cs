@@ -109,13 +109,13 @@ public sealed class PeersScenarioTests
             "the other learners are promoted");
         Array.ForEach([.. world.Running], Drain);
         world.Run(8000);
-        bool areHandedOver = world.Running.All(static replica => replica.Node.Driver!.IsHandedOver);
+        bool areHandedOver = world.Running.All(static replica => replica.Node.Driver!.HasHandedOverRoles);
         Array.ForEach([.. world.Running], static replica => replica.BeginStop());
         world.Run(8000);
 
         Assert.Equal((announces, announces), (areHandedOver, world.Running.All(static replica => !replica.Node.IsWorking)));
 
-        static void Drain(SimulatedReplica replica) => replica.Node.PostInput(new DrainStartedInput(300));
+        static void Drain(SimulatedReplica replica) => replica.Node.PostInput(new ApplicationDrainStartedInput(300));
     }
 
     private static PeersWorld Bootstrapped(ulong seed)

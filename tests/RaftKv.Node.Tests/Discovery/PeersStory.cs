@@ -210,7 +210,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     private void Terminate(SimulatedReplica replica)
     {
         _world.Note($"{replica.Node.Id} gets SIGTERM");
-        replica.Node.Driver!.Handle(new DrainStartedInput(GraceMillis / 100));
+        replica.Node.Driver!.Handle(new ApplicationDrainStartedInput(GraceMillis / 100));
         replica.IsDraining = true;
         _world.After(Random.Chance(0.5) ? 0 : Random.Next(2 * GraceMillis), replica, replica.BeginStop);
         _world.After(GraceMillis, replica, () => Destroy(replica));

@@ -48,10 +48,10 @@ internal sealed class PeersWorld : IDisposable
             Seed = seed,
             Members = 0,
             Voters = Voters,
-            Formats = LibraryFormatVersions.RangeFor(1, MachineFormatMax),
+            Formats = LibraryFormatVersions.CombineWithMachineFormats(1, MachineFormatMax),
             OpenMachine = OpenMachine,
             LogBytesKeptMax = Random.Chance(0.5) ? 0 : 1 << 20,
-            OrdinalOf = node => placement(node).Ordinal,
+            PodOrdinalOf = node => placement(node).Ordinal,
             ZoneOf = node => placement(node).Zone,
         });
     }
@@ -182,14 +182,15 @@ internal sealed class PeersWorld : IDisposable
     /// <summary>Schedules an action, which is skipped if the given replica has exited by then.</summary>
     public void After(int millis, SimulatedReplica? of, Action act) => _events.Enqueue((of, act), (_millis + 1 + millis, _planned++));
 
-    public void Probe(SimulatedReplica asker, string address, PeerReport query) => After(Random.Next(ProbeMillisMax), null, () =>
+    public void Probe(SimulatedReplica asker, string address, PeerDiscoveryReport query) => After(Random.Next(ProbeMillisMax), null, () =>
     {
         SimulatedReplica? requested = address == asker.Local && !asker.IsOver
             ? asker
             : Everybody.FirstOrDefault(replica => replica.Address == address && (replica == asker || replica.Node != asker.Node));
-        if (requested is not null && query.JoinTarget == requested.Node.Id && !asker.IsOver && !_running.Contains(requested) && !query.HasCluster)
+        if (requested is not null && query.LeaderAskedToJoin == requested.Node.Id && !asker.IsOver && !_running.Contains(requested)
+            && !query.HasCluster)
             throw new SimulationException($"Member {asker.Node.Id} asks to join the other deployment, at {address}.");
-        PeerReport? response = requested is not null && Passes(asker, requested) && LosesProbe?.Invoke(asker, requested) != true
+        PeerDiscoveryReport? response = requested is not null && Passes(asker, requested) && LosesProbe?.Invoke(asker, requested) != true
             ? OverTheWire(requested.Finder.RespondToProbe(OverTheWire(query, asker.Local), requested.Local), requested.Local)
             : null;
         if (response is not null && Passes(requested!, asker))
@@ -221,8 +222,9 @@ internal sealed class PeersWorld : IDisposable
     private static string Describe(SimulatedReplica replica) =>
         $"{replica.Node.Id} at {replica.Address}, leader {replica.Status.Leader}, {replica.Status.Configuration}: {replica.Finder.WaitReason}";
 
-    private static PeerReport OverTheWire(PeerReport report, string address) =>
-        PeerReportCodec.Decode(PeerReportCodec.Encode(report.Address.Length > 0 ? report : report with { Address = address }))!;
+    private static PeerDiscoveryReport OverTheWire(PeerDiscoveryReport report, string address) =>
+        PeerDiscoveryReportCodec.Decode(
+            PeerDiscoveryReportCodec.Encode(report.AdvertisedAddress.Length > 0 ? report : report with { AdvertisedAddress = address }))!;
 
     private bool Passes(SimulatedReplica from, SimulatedReplica to) =>
         !from.IsPaused && !to.IsPaused && !Cuts.Contains((from.Node.Id, to.Node.Id)) && !Random.Chance(ProbeLossChance);

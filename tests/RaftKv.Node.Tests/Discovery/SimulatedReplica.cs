@@ -23,14 +23,14 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         PeerFinderOptions options = new()
         {
             Self = node.Id,
-            RunId = (long)world.Random.NextUInt64(),
+            ProcessRunId = (long)world.Random.NextUInt64(),
             InitialVoterCount = world.Voters,
             MayBootstrap = true,
-            ListedPeerCount = world.ListedPeers,
+            ConfiguredPeerCount = world.ListedPeers,
             Zone = world.Cluster.Options.ZoneOf!(node.Id),
-            PodOrdinal = world.Cluster.Options.OrdinalOf!(node.Id),
+            PodOrdinal = world.Cluster.Options.PodOrdinalOf!(node.Id),
             SupportedFormats = node.Formats,
-            ActivatesFormats = true,
+            BootstrapsWithNewestFormat = true,
             StoredProposalBinding = BootstrapProposalFile.Read(node.Disk.Root),
         };
         Finder = new PeerFinder(options, this, new SplittableRandom(world.Random.NextUInt64()));
@@ -71,10 +71,10 @@ internal sealed class SimulatedReplica : IPeerFinderHost
     /// <summary>At most one tick old, like the status that a node publishes.</summary>
     public RaftStatus Status => _status ??= Node.Driver!.Status;
 
-    public bool IsRepairing => Node.Driver!.IsRepairing;
+    public bool IsRepairingStorage => Node.Driver!.IsRepairing;
 
     /// <summary>Every cluster here is bootstrapped by discovery, so it has an identity from its first entry.</summary>
-    public bool HasCommittedIdentity => Status.Commit > LogIndex.Zero;
+    public bool IsClusterIdentityCommitted => Status.Commit > LogIndex.Zero;
 
     public long Incarnation => Node.Driver!.Incarnation;
 
@@ -92,7 +92,7 @@ internal sealed class SimulatedReplica : IPeerFinderHost
     public void BeginStop()
     {
         IsStopping = true;
-        Finder.Stop();
+        Finder.MarkStopping();
         Node.Stop();
     }
 
@@ -102,7 +102,7 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         if (_change is { IsOver: true } ended)
         {
             _change = null;
-            Finder.OnChangeCompleted(ended.Succeeded);
+            Finder.OnMembershipChangeCompleted(ended.Succeeded);
         }
 
         Finder.Tick();
@@ -110,11 +110,11 @@ internal sealed class SimulatedReplica : IPeerFinderHost
 
     public bool IsConnected(NodeId peer) => Connected.Contains(peer);
 
-    public void StartLookup() => _world.Discovery.LookUp(this);
+    public void StartDiscoveryLookup() => _world.Discovery.LookUp(this);
 
-    public void SendProbe(string address, PeerReport request) => _world.Probe(this, address, request);
+    public void SendProbe(string address, PeerDiscoveryReport request) => _world.Probe(this, address, request);
 
-    public void PersistProposalBinding(PeerReport report)
+    public void PersistProposalBinding(PeerDiscoveryReport report)
     {
         BootstrapProposalFile.Write(Node.Disk.Root, report);
         _world.Bound(this, report.BootstrapProposal!);
@@ -128,7 +128,7 @@ internal sealed class SimulatedReplica : IPeerFinderHost
 
     public void SubmitChange(MembershipChange change) => _change = Node.Change(change);
 
-    public void SetPeers(IReadOnlyDictionary<NodeId, string> peers)
+    public void SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers)
     {
         Connected.RemoveWhere(peer => peers.GetValueOrDefault(peer) != Peers[peer]);
         Peers = peers;
@@ -136,14 +136,14 @@ internal sealed class SimulatedReplica : IPeerFinderHost
 
     public void Log(DiscoveryLogKind kind, string message) => _world.Note($"{Node.Id}: {message}");
 
-    public void ReportClusterMismatch(PeerReport first, PeerReport other) =>
-        throw new SimulationException($"Member {Node.Id} reports two clusters, at {first.Address} and {other.Address}.");
+    public void ReportClusterMismatch(PeerDiscoveryReport first, PeerDiscoveryReport other) =>
+        throw new SimulationException($"Member {Node.Id} reports two clusters, at {first.AdvertisedAddress} and {other.AdvertisedAddress}.");
 
     // The report is true only if a restored copy of the deployment runs this member too.
-    public void ReportDuplicateNodeId(PeerReport other)
+    public void ReportDuplicateNodeId(PeerDiscoveryReport other)
     {
-        if (_world.Neighbor?.Running.Any(twin => twin.Node.Id == Node.Id && twin.Address == other.Address) != true)
-            throw new SimulationException($"Member {Node.Id} reports a duplicate at {other.Address}.");
+        if (_world.Neighbor?.Running.Any(twin => twin.Node.Id == Node.Id && twin.Address == other.AdvertisedAddress) != true)
+            throw new SimulationException($"Member {Node.Id} reports a duplicate at {other.AdvertisedAddress}.");
         HasReportedDuplicate = true;
     }
 }

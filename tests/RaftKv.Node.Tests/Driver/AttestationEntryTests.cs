@@ -45,12 +45,12 @@ public sealed class AttestationEntryTests
 
     private Entry Command(long index)
     {
-        byte[] envelope = new byte[CommandEnvelope.HeaderBytes + 1];
-        CommandEnvelope.WriteHeader(envelope, new NodeId(1), 5, ++_requests);
+        byte[] envelope = new byte[CommandEnvelopeCodec.HeaderBytes + 1];
+        CommandEnvelopeCodec.WriteHeader(envelope, new NodeId(1), 5, ++_requests);
         return new Entry(At(index), EntryKind.Command, envelope);
     }
 
-    private static Entry Slice(long index, byte from) => new(At(index), EntryKind.Command, CommandEnvelope.EncodeAttestation([from]));
+    private static Entry Slice(long index, byte from) => new(At(index), EntryKind.Command, CommandEnvelopeCodec.EncodeDigestRequest([from]));
 
     private static LogPosition At(long index) => new(new Term(1), new LogIndex(index));
 }

@@ -27,8 +27,8 @@ public sealed class FailingMachineTests
 
     private static Entry EntryAt(int index)
     {
-        byte[] envelope = new byte[CommandEnvelope.HeaderBytes + 1];
-        CommandEnvelope.WriteHeader(envelope, Self, 1, index);
+        byte[] envelope = new byte[CommandEnvelopeCodec.HeaderBytes + 1];
+        CommandEnvelopeCodec.WriteHeader(envelope, Self, 1, index);
         return new Entry(new LogPosition(new Term(3), new LogIndex(index)), EntryKind.Command, envelope);
     }
 

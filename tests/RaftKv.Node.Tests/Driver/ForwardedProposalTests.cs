@@ -78,12 +78,12 @@ public sealed class ForwardedProposalTests
     {
         AwaitedProposal unsent = new(1);
         _member.Input(unsent);
-        _member.Driver.Stop(StopReasons.Stopped());
+        _member.Driver.Stop(NodeErrorFactory.Stopped());
         Assert.Equal(WriteOutcome.NotApplied, unsent.Failure!.Outcome);
         ScriptedMember other = new();
         other.ReceiveHeartbeat(1);
         other.Input(_proposal);
-        other.Driver.Stop(StopReasons.Stopped());
+        other.Driver.Stop(NodeErrorFactory.Stopped());
         Assert.Equal(WriteOutcome.Unknown, _proposal.Failure!.Outcome);
     }
 

@@ -152,7 +152,7 @@ public sealed class LogRetentionPolicyTests
             LogBytesKeptMax = keptBytesMax,
             LogBytesKeptWhenLowOnSpace = 3 << 20,
             IsShortOfSpace = () => _isShort,
-            IsLowOnSpace = () => _isLow,
+            IsNearSpaceShortage = () => _isLow,
             GetErasedThroughIndex = () => _erased,
         };
         LogRetentionPolicy retention = new(options, core.Status, () => _followers);

@@ -46,7 +46,7 @@ public sealed class UnaskedProposalTests
         LoneLeader leader = new();
         leader.Write();
         leader.Input(_proposal);
-        leader.Driver.Stop(StopReasons.Stopped());
+        leader.Driver.Stop(NodeErrorFactory.Stopped());
         leader.Write();
         Assert.Equal(WriteOutcome.Unknown, _proposal.Failure!.Outcome);
     }

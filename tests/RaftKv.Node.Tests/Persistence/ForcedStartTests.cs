@@ -149,7 +149,7 @@ public sealed class ForcedStartTests
     // Opens the directory as a start does. All groups must be in the same cluster, old or new, and no entry may be missing.
     private static bool IsNew(IStorageDirectory root, LogPosition applied = default)
     {
-        using (DataDirectory directory = DataDirectory.Acquire(root, ownsRoot: false))
+        using (DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot: false))
             ForceNewClusterOperation.ResumeIfInterrupted(directory);
         bool isNew = IdentityFile.Read(root)!.ClusterId == "orders-2";
         Assert.Equal(isNew ? Old with { ClusterId = "orders-2" } : Old, IdentityFile.Read(root));

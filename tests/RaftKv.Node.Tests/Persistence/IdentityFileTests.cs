@@ -27,12 +27,12 @@ public sealed class IdentityFileTests
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         IdentityFile.Create(disk.Root, Identity);
-        int length = disk.ReadFile(IdentityFile.Name).Length;
+        int length = disk.ReadFile(IdentityFile.FileName).Length;
         for (int bit = 0; bit < length * 8; bit++)
         {
-            disk.Corrupt(IdentityFile.Name, bit / 8, (byte)(1 << (bit % 8)));
+            disk.Corrupt(IdentityFile.FileName, bit / 8, (byte)(1 << (bit % 8)));
             Assert.Throws<StorageCorruptException>(() => IdentityFile.Read(disk.Root));
-            disk.Corrupt(IdentityFile.Name, bit / 8, (byte)(1 << (bit % 8)));
+            disk.Corrupt(IdentityFile.FileName, bit / 8, (byte)(1 << (bit % 8)));
         }
         Assert.Equal(Identity, IdentityFile.Read(disk.Root));
     }

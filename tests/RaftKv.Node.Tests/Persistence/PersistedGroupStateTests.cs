@@ -15,11 +15,11 @@ public sealed class PersistedGroupStateTests
         Configuration.Of(1, 2, 3))
     {
         ConfigurationIndexes = [new LogIndex(33), new LogIndex(35)],
-        Epoch = 0x1122334455667788,
+        LogIncarnationEpoch = 0x1122334455667788,
         MovedToWalGroupId = 99,
         MayHaveLostData = true,
         NeedsStateRebuild = true,
-        RebuildCount = 3,
+        RebuildsSinceLastMatch = 3,
     };
 
     [Fact]
@@ -31,7 +31,7 @@ public sealed class PersistedGroupStateTests
             {
                 MayHaveLostData = (flags & 1) != 0,
                 NeedsStateRebuild = (flags & 2) != 0,
-                RebuildCount = flags >> 2,
+                RebuildsSinceLastMatch = flags >> 2,
             };
             Check(state, PersistedGroupState.Decode(state.Encode()));
         }
@@ -44,11 +44,11 @@ public sealed class PersistedGroupStateTests
         byte[] before = [2, .. bytes.AsSpan(1 + DamageBytes)];
         Check(State with
         {
-            Epoch = 0,
+            LogIncarnationEpoch = 0,
             MovedToWalGroupId = 0,
             MayHaveLostData = false,
             NeedsStateRebuild = false,
-            RebuildCount = 0,
+            RebuildsSinceLastMatch = 0,
         }, PersistedGroupState.Decode(before));
     }
 

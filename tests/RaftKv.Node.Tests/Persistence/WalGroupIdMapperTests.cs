@@ -76,7 +76,7 @@ public sealed class WalGroupIdMapperTests
     private static bool IsGone(SimulatedDisk disk)
     {
         using WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options);
-        WalGroupIdMapper.ReleaseAbandoned(log);
+        WalGroupIdMapper.ReleaseEntriesOfUnusedIds(log);
         bool isGone = WalGroupIdMapper.ListStoredGroups(log).Count == 0;
         Assert.Equal(isGone ? 0 : 3, log.LastIndex(Forgotten) - log.FirstIndex(Forgotten) + 1);
         EntryStore store = new(log, new GroupId(Forgotten), Configuration.Empty);

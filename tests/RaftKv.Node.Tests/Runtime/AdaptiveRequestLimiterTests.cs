@@ -7,7 +7,7 @@ namespace RaftKv.Node.Tests.Runtime;
 /// <summary>Source: <see cref="AdaptiveRequestLimiter"/> and the condition that shrinks it.</summary>
 public sealed class AdaptiveRequestLimiterTests
 {
-    private const int Overhead = AdaptiveRequestLimiter.OverheadBytes;
+    private const int Overhead = AdaptiveRequestLimiter.PerRequestOverheadBytes;
 
     [Fact]
     public void The_limit_bounds_the_count_and_size_of_requests_and_frees_their_capacity()
@@ -20,7 +20,7 @@ public sealed class AdaptiveRequestLimiterTests
         Assert.True(limit.TryEnter(40));
         Assert.False(limit.TryEnter(0));
         limit.Leave(1000);
-        Assert.Equal((1, 40 + Overhead), (limit.Count, memory.UsedBytes));
+        Assert.Equal((1, 40 + Overhead), (limit.InFlightCount, memory.UsedBytes));
         Assert.True(limit.TryEnter(0));
     }
 

@@ -12,10 +12,10 @@ public sealed class CatchUpPaceTests
     public void Reads_are_limited_to_the_minimum_rate_while_nothing_is_written()
     {
         CatchUpThrottle pace = new(1000, _time);
-        Assert.Equal(TimeSpan.FromSeconds(1), pace.Reserve(1000));
-        Assert.Equal(TimeSpan.FromSeconds(1.5), pace.Reserve(500));
+        Assert.Equal(TimeSpan.FromSeconds(1), pace.ReserveAndGetDelay(1000));
+        Assert.Equal(TimeSpan.FromSeconds(1.5), pace.ReserveAndGetDelay(500));
         _time.Now += TimeSpan.FromSeconds(10);
-        Assert.Equal(TimeSpan.FromSeconds(0.1), pace.Reserve(100));
+        Assert.Equal(TimeSpan.FromSeconds(0.1), pace.ReserveAndGetDelay(100));
     }
 
     [Fact]
@@ -24,15 +24,15 @@ public sealed class CatchUpPaceTests
         CatchUpThrottle pace = new(1000, _time);
         pace.RecordWrite(10_000);
         _time.Now += TimeSpan.FromSeconds(1);
-        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpThrottle.WriteRateMultiplier), pace.Reserve(10_000));
+        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpThrottle.ReadToWriteRateRatio), pace.ReserveAndGetDelay(10_000));
         _time.Now += TimeSpan.FromSeconds(1);
-        Assert.Equal(TimeSpan.FromSeconds(1), pace.Reserve(1000));
+        Assert.Equal(TimeSpan.FromSeconds(1), pace.ReserveAndGetDelay(1000));
     }
 
     [Fact]
     public void Reads_are_not_delayed_without_a_rate_limit()
     {
         CatchUpThrottle pace = new(0, _time);
-        Assert.Equal(TimeSpan.Zero, pace.Reserve(long.MaxValue));
+        Assert.Equal(TimeSpan.Zero, pace.ReserveAndGetDelay(long.MaxValue));
     }
 }

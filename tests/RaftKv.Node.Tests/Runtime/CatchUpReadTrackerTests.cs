@@ -14,15 +14,15 @@ public sealed class CatchUpReadTrackerTests
     {
         CatchUpThrottle pace = new(1000, _time);
         CatchUpReadTracker reads = new(pace);
-        Assert.True(reads.TryBegin(new LogIndex(5)));
-        Task keptBack = reads.EndAsync(new LogIndex(5), 2000).AsTask();
+        Assert.True(reads.TryBeginRead(new LogIndex(5)));
+        Task keptBack = reads.ThrottleAndEndReadAsync(new LogIndex(5), 2000).AsTask();
         for (int heartbeats = 0; heartbeats < 10; heartbeats++)
-            Assert.False(reads.TryBegin(new LogIndex(5)));
-        Assert.True(reads.TryBegin(new LogIndex(9)));
+            Assert.False(reads.TryBeginRead(new LogIndex(5)));
+        Assert.True(reads.TryBeginRead(new LogIndex(9)));
         Assert.False(keptBack.IsCompleted);
         _time.Advance(TimeSpan.FromSeconds(2));
         await keptBack;
-        Assert.True(reads.TryBegin(new LogIndex(5)));
-        Assert.Equal(TimeSpan.FromSeconds(1), pace.Reserve(1000));
+        Assert.True(reads.TryBeginRead(new LogIndex(5)));
+        Assert.Equal(TimeSpan.FromSeconds(1), pace.ReserveAndGetDelay(1000));
     }
 }

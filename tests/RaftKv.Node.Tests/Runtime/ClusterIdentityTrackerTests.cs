@@ -59,8 +59,8 @@ public sealed class ClusterIdentityTrackerTests
         ClusterIdentityTracker register = new(new NodeId(1), "orders", processInstanceId: 5);
         for (int group = 0; group < 100; group++)
             Hold(register, group, group < 90 ? "voters=(1 3)" : "voters=(1 2)");
-        MemberIdentityInfo statement = register.IdentityInfoFor(Peer);
-        Assert.Equal(MemberIdentityInfo.GroupsMax, statement.Groups.Count);
+        MemberIdentityInfo statement = register.GetOwnIdentityToSend(Peer);
+        Assert.Equal(MemberIdentityInfo.GroupsPerHandshakeMax, statement.Groups.Count);
         Assert.Equal(Enumerable.Range(90, 10), statement.Groups.Take(10).Select(group => (int)group.Group.Value));
         byte[] bytes = new byte[MemberIdentityInfo.EncodedSize(statement)];
         MemberIdentityInfo.Write(bytes, statement);

@@ -41,9 +41,9 @@ public sealed class EntryMemoryTests
         memory.UpdateUsage(ref one, new GroupMemoryUsage(Held / 2, 0));
         EntryLimits cut = memory.LimitsFor(in two);
         Assert.True(cut.ApplyBytes < alone && memory.IsApplyLimitReduced(in cut));
-        Assert.False(memory.HasSharedCapacity);
+        Assert.False(memory.HasSharedCacheCapacity);
         memory.UpdateUsage(ref one, default);
-        Assert.True(memory.HasSharedCapacity);
+        Assert.True(memory.HasSharedCacheCapacity);
         Assert.Equal(alone, memory.LimitsFor(in two).ApplyBytes);
     }
 
@@ -54,7 +54,7 @@ public sealed class EntryMemoryTests
         GroupMemoryUsage one = default;
         GroupMemoryUsage two = default;
         memory.UpdateUsage(ref one, new GroupMemoryUsage(0, Unwritten - Piece));
-        Assert.True(memory.IsFull);
+        Assert.True(memory.IsWriteBacklogFull);
         Assert.Equal(0, memory.LimitsFor(in two).UnwrittenBytes);
         memory.UpdateUsage(ref one, default);
         Assert.Equal((Unwritten - Piece) / 2, memory.LimitsFor(in two).UnwrittenBytes);

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Workers.DiskWorker"/>: disks without space for the log.</summary>
+/// <summary>Source: <see cref="Workers.LogWriteWorker"/>: disks without space for the log.</summary>
 public sealed class FullDiskTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -123,7 +123,7 @@ public sealed class FullDiskTests
         RaftKvException forgets = await Assert.ThrowsAsync<RaftKvException>(() => host.ForgetGroupAsync(group, Token));
         Assert.Equal((RaftKvError.NoSpace, RaftKvError.NoSpace), (early.Error, forgets.Error));
         disk.Faults = null;
-        await Until.True(() => node.AreWritesDone, "there is room, and all is written");
+        await Until.True(() => node.AreLogWritesDone, "there is room, and all is written");
         ListMachine after = new();
         RaftNode again = await host.StartGroupAsync(group, [], after, Token);
         await again.ReadBarrierAsync(Token);

@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Joining"/> and <see cref="MembershipRouter"/>: knowing one member is enough.</summary>
+/// <summary>Source: <see cref="Joining"/> and <see cref="MembershipChangeRouter"/>: knowing one member is enough.</summary>
 public sealed class JoinTests
 {
     private const int JoinDone = 30;

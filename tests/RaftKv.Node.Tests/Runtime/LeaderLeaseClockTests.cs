@@ -8,7 +8,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="LeaderLeaseClock"/> and <see cref="GroupRunner"/>; Raft thesis 6.4.1.</summary>
+/// <summary>Source: <see cref="LeaderLeaseClock"/> and <see cref="GroupDriverRunner"/>; Raft thesis 6.4.1.</summary>
 public sealed class LeaderLeaseClockTests
 {
     [Fact]
@@ -52,7 +52,7 @@ public sealed class LeaderLeaseClockTests
         int requested = 0;
         member.Sending = message => requested += message is Heartbeat ? 1 : 0;
         using NodeMetrics metrics = new(new RaftNodeOptions());
-        ReadTask read = ReadTask.Begin(new AdaptiveRequestLimiter(1, new MemoryQuota(1 << 20)), metrics);
+        AwaitableReadRequest read = AwaitableReadRequest.Begin(new AdaptiveRequestLimiter(1, new MemoryQuota(1 << 20)), metrics);
         member.Input(read);
         Assert.Equal((isHeld, isHeld), (read.Task.IsCompletedSuccessfully, requested == 0));
     }

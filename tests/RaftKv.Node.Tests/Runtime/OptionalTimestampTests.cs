@@ -14,13 +14,13 @@ public sealed class OptionalTimestampTests
         Assert.False(timestamp.IsSet);
         Assert.Null(timestamp.Elapsed(clock));
 
-        Assert.True(timestamp.Set(clock));
+        Assert.True(timestamp.SetToNow(clock));
         clock.Seconds += 2;
-        timestamp.SetOnce(clock);
+        timestamp.SetToNowIfUnset(clock);
 
         Assert.True(timestamp.IsSet);
         Assert.Equal(TimeSpan.FromSeconds(2), timestamp.Elapsed(clock));
-        Assert.False(timestamp.Set(clock));
+        Assert.False(timestamp.SetToNow(clock));
         Assert.Equal(TimeSpan.Zero, timestamp.Elapsed(clock));
     }
 

@@ -55,7 +55,7 @@ public sealed class SameNodeIdTests
         string? status = null;
         log.Logged = () => status = conflicts.CurrentConflict;
 
-        conflicts.ReportDuplicate("the other one connects to member 1", wasFoundByProbe: false);
+        conflicts.ReportDuplicateMemberId("the other one connects to member 1", wasFoundByProbe: false);
 
         Assert.Equal($"Node 2: {status}", Assert.Single(log.Lines(SameNodeId)));
     }

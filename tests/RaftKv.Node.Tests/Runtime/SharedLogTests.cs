@@ -103,7 +103,7 @@ public sealed class SharedLogTests : IDisposable
             {
                 // Segments are freed by the write that follows their release.
                 await busy.ProposeAsync(Bytes(1), Token);
-                return _disk.FileBytesWithPrefix("wal/") <= segmentsMax * SegmentBytes;
+                return _disk.TotalBytesUnderPathPrefix("wal/") <= segmentsMax * SegmentBytes;
             },
             "the log has shrunk");
     }
@@ -131,7 +131,7 @@ public sealed class SharedLogTests : IDisposable
     {
         public ILogEraser? Log { get; private set; }
 
-        public StorageCorruptException? Damage => null;
+        public StorageCorruptException? DetectedCorruption => null;
 
         public LogPosition Applied { get; private set; }
 

@@ -17,7 +17,7 @@ public sealed class SignalTests
             .WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
         Assert.Equal([0, 0], outOfTurn);
 
-        Task<int> Play(AutoResetSignal own, AutoResetSignal other, int first) => DedicatedThread.RunAsync("player", () =>
+        Task<int> Play(AutoResetSignal own, AutoResetSignal other, int first) => DedicatedThreadContext.RunOnNewThreadAsync("player", () =>
         {
             int wrong = 0;
             for (int mine = first; mine < Turns; mine += 2)

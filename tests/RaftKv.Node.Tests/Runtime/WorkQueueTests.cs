@@ -2,7 +2,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="WorkQueue{T}"/>: items are processed in order, by one thread at a time.</summary>
+/// <summary>Source: <see cref="SerialBatchQueue{T}"/>: items are processed in order, by one thread at a time.</summary>
 public sealed class WorkQueueTests
 {
     private readonly WorkerPool _pool = new("work queue test", 2);
@@ -15,7 +15,7 @@ public sealed class WorkQueueTests
         const int Each = 5000;
         List<(int Producer, int Number)> done = [];
         int working = 0;
-        WorkQueue<(int Producer, int Number)> queue = new(_pool, items =>
+        SerialBatchQueue<(int Producer, int Number)> queue = new(_pool, items =>
         {
             Assert.Equal(1, Interlocked.Increment(ref working));
             done.AddRange(items);
@@ -39,7 +39,7 @@ public sealed class WorkQueueTests
     public async Task RunHere_processes_a_single_item_inline_and_several_items_on_the_pool(int count)
     {
         List<Thread> workers = [];
-        WorkQueue<int> queue = new(_pool, items => workers.AddRange(items.Select(static _ => Thread.CurrentThread)), _failures.Add);
+        SerialBatchQueue<int> queue = new(_pool, items => workers.AddRange(items.Select(static _ => Thread.CurrentThread)), _failures.Add);
         Thread caller = Thread.CurrentThread;
         for (int item = 0; item < count; item++)
             queue.EnqueueWithoutScheduling(item);
@@ -53,14 +53,15 @@ public sealed class WorkQueueTests
     public async Task Stuck_work_delays_other_work_only_briefly()
     {
         using ManualResetEventSlim gate = new();
-        WorkQueue<int>[] stuck =
+        SerialBatchQueue<int>[] stuck =
         [
-            .. Enumerable.Range(0, 5).Select(_ => new WorkQueue<int>(_pool, _ => gate.Wait(TestContext.Current.CancellationToken), _failures.Add)),
+            .. Enumerable.Range(0, 5).Select(
+                _ => new SerialBatchQueue<int>(_pool, _ => gate.Wait(TestContext.Current.CancellationToken), _failures.Add)),
         ];
-        foreach (WorkQueue<int> queue in stuck)
+        foreach (SerialBatchQueue<int> queue in stuck)
             queue.Add(1);
         TaskCompletionSource done = new();
-        WorkQueue<int> other = new(_pool, _ => done.SetResult(), _failures.Add);
+        SerialBatchQueue<int> other = new(_pool, _ => done.SetResult(), _failures.Add);
         other.Add(1);
         await Support.Until.True(
             () =>
@@ -80,7 +81,7 @@ public sealed class WorkQueueTests
     public async Task Enqueued_items_run_only_after_the_queue_is_scheduled()
     {
         List<int> done = [];
-        WorkQueue<int> queue = new(_pool, done.AddRange, _failures.Add);
+        SerialBatchQueue<int> queue = new(_pool, done.AddRange, _failures.Add);
         Assert.True(queue.EnqueueWithoutScheduling(1));
         Assert.False(queue.EnqueueWithoutScheduling(2));
         queue.Add(3);
@@ -98,10 +99,11 @@ public sealed class WorkQueueTests
     {
         const int Rounds = 2000;
         using SemaphoreSlim done = new(0);
-        WorkQueue<int>[] queues = [.. Enumerable.Range(0, 3).Select(_ => new WorkQueue<int>(_pool, _ => done.Release(), _failures.Add))];
+        SerialBatchQueue<int>[] queues =
+            [.. Enumerable.Range(0, 3).Select(_ => new SerialBatchQueue<int>(_pool, _ => done.Release(), _failures.Add))];
         for (int round = 0; round < Rounds; round++)
         {
-            foreach (WorkQueue<int> queue in queues)
+            foreach (SerialBatchQueue<int> queue in queues)
                 queue.Add(round);
             for (int i = 0; i < queues.Length; i++)
                 Assert.True(await done.WaitAsync(Support.Until.WaitLimit, TestContext.Current.CancellationToken));
@@ -115,7 +117,7 @@ public sealed class WorkQueueTests
     public async Task An_exception_ends_the_queue_permanently()
     {
         int done = 0;
-        WorkQueue<int> queue = new(_pool, items =>
+        SerialBatchQueue<int> queue = new(_pool, items =>
         {
             done += items.Count;
             throw new IOException("The disk is gone.");

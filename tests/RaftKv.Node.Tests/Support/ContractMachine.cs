@@ -67,7 +67,7 @@ internal sealed class ContractMachine(bool isParallel) : ISnapshotMachine
             _breaches.Enqueue($"{name} ran during {_running.GetValueOrDefault(lane)}");
         if (_isClosed || (lane is IDisposable && !_open.ContainsKey(lane)))
             _breaches.Enqueue($"{name} ran after the end");
-        if (new StackTrace().GetFrames().Any(frame => frame.GetMethod()?.DeclaringType?.Name is "NodeLoop" or "ThreadTimeProvider"))
+        if (new StackTrace().GetFrames().Any(frame => frame.GetMethod()?.DeclaringType?.Name is "NodeEventLoop" or "TimerThreadTimeProvider"))
             _breaches.Enqueue($"{name} ran in the Raft loop or on the timers' thread");
         else
             Inside?.Invoke(name);

@@ -12,12 +12,12 @@ internal static class FrameBody
     private static readonly WireFormat Form = new(0xABCD1234, 1, WireFormat.SupportedFeatures);
 
     /// <summary>The body of the one frame that was added.</summary>
-    public static byte[] Of(FrameKind kind, Action<FrameBuffer> add)
+    public static byte[] Of(FrameKind kind, Action<OutgoingFrameBuffer> add)
     {
-        FrameBuffer frames = new(Form);
+        OutgoingFrameBuffer frames = new(Form);
         add(frames);
         ReadOnlySequence<byte> arrived = new(frames.WrittenMemory);
-        Assert.Equal(FrameStatus.Done, Frame.TryRead(ref arrived, Form, 1_000_000, out FrameKind read, out ReadOnlySequence<byte> body));
+        Assert.Equal(FrameReadStatus.Done, PeerFrameCodec.TryRead(ref arrived, Form, 1_000_000, out FrameKind read, out ReadOnlySequence<byte> body));
         Assert.Equal(kind, read);
         return body.ToArray();
     }

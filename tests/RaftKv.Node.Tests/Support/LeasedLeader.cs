@@ -17,7 +17,7 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
     private readonly CommandApplier _applier;
     private readonly NodeMetrics _metrics = new(new RaftNodeOptions());
     private readonly Queue<NodeInput> _responses = new();
-    private readonly GroupRunner _runner;
+    private readonly GroupDriverRunner _runner;
     private bool _hasResponded;
 
     public LeasedLeader(ManualTime time, TimeSpan tick)
@@ -26,9 +26,9 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         RaftCore core = new(new RaftOptions { Self = Self, Session = 1, LeaseReads = true }, restored, new SplittableRandom(5));
         _applier = new CommandApplier(Machine, Self, session: 1, LogIndex.Zero);
         Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1 }, core, this, this, this, this);
-        StatusPublisher publisher = new(new RecordingLogger().CreateLogger(""), _metrics, Self, default);
+        NodeStatusPublisher publisher = new(new RecordingLogger().CreateLogger(""), _metrics, Self, default);
         AdaptiveRequestLimiter limit = new(100, new MemoryQuota(1 << 20));
-        _runner = new GroupRunner(
+        _runner = new GroupDriverRunner(
             () => Driver, static _ => null, publisher, limit, new LeaderLeaseClock(time, tick), new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10));
         _runner.PublishStatus();
     }

@@ -34,7 +34,7 @@ internal sealed class LoneLeader : DrivenMember
     public IEnumerable<byte[]> Unwritten => _toWrite
         .SelectMany(ready => ready.Persist?.Entries.ToArray() ?? [])
         .Where(entry => entry.Kind == EntryKind.Command)
-        .Select(entry => entry.Payload[CommandEnvelope.HeaderBytes..].ToArray());
+        .Select(entry => entry.Payload[CommandEnvelopeCodec.HeaderBytes..].ToArray());
 
     protected override bool KeepsMessages => false;
 

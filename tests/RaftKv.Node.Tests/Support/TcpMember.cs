@@ -87,7 +87,7 @@ internal sealed class TcpMember : IAsyncDisposable
                 SharedSecret = SharedSecret,
                 PreviousSharedSecret = PreviousSharedSecret,
                 RequiresSelfSignedTls = EncryptsBySecret,
-                IdleTimeout = IdleTimeout,
+                OnDemandConnectionIdleTimeout = IdleTimeout,
                 HandshakeTimeout = HandshakeTimeout,
                 FrameTimeout = FrameTimeout,
                 SilenceTimeout = SilenceTimeout,

@@ -38,5 +38,5 @@ public sealed class AttestationFrameCodecTests
     private static AttestationNotice? Back(AttestationNotice notice) => AttestationFrameCodec.Decode(Body(notice));
 
     private static byte[] Body(AttestationNotice notice) =>
-        FrameBody.Of(FrameKind.Attestation, frames => AttestationFrameCodec.Add(frames, notice));
+        FrameBody.Of(FrameKind.Attestation, frames => AttestationFrameCodec.AddFrame(frames, notice));
 }

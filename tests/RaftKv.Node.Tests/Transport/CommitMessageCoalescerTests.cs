@@ -20,8 +20,8 @@ public sealed class CommitMessageCoalescerTests : IDisposable
     public CommitMessageCoalescerTests() => _delay = new CommitMessageCoalescer(_time, () => _timeOuts++);
 
     [Theory]
-    [InlineData(1, 100 - CommitMessageCoalescer.QuickFollowUpCountMin)]
-    [InlineData(2, 100 - CommitMessageCoalescer.QuickFollowUpCountMin)]
+    [InlineData(1, 100 - CommitMessageCoalescer.QuickFollowUpsBeforeDelaying)]
+    [InlineData(2, 100 - CommitMessageCoalescer.QuickFollowUpsBeforeDelaying)]
     [InlineData(3, 0)]
     [InlineData(50, 0)]
     public void A_commit_message_is_delayed_only_while_messages_are_frequent(int milliseconds, int delayed)
@@ -38,7 +38,7 @@ public sealed class CommitMessageCoalescerTests : IDisposable
         _time.Advance(CommitMessageCoalescer.DelayMax);
         Assert.Equal(1, _timeOuts);
         Assert.False(_delay.ShouldDelay(Other));
-        Assert.Equal(0, Write(CommitMessageCoalescer.QuickFollowUpCountMin, Millisecond));
+        Assert.Equal(0, Write(CommitMessageCoalescer.QuickFollowUpsBeforeDelaying, Millisecond));
     }
 
     [Fact]

@@ -27,5 +27,5 @@ public sealed class DatagramFrameCodecTests
     }
 
     private static byte[] Body(GroupId group, byte[] datagram) =>
-        FrameBody.Of(FrameKind.Datagram, frames => DatagramFrameCodec.Add(frames, group, datagram));
+        FrameBody.Of(FrameKind.Datagram, frames => DatagramFrameCodec.AddFrame(frames, group, datagram));
 }

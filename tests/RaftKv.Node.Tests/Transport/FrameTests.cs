@@ -6,7 +6,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="Frame"/>.</summary>
+/// <summary>Source: <see cref="PeerFrameCodec"/>.</summary>
 public sealed class FrameTests
 {
     private static readonly WireFormat Form = new(0xABCD1234, 1);
@@ -23,9 +23,9 @@ public sealed class FrameTests
             byte[] frame = Sealed(body);
             int cut = random.Next(frame.Length);
             ReadOnlySequence<byte> part = new(frame.AsMemory(0, cut));
-            Assert.Equal(FrameStatus.NeedMore, Read(ref part, out _, out _));
+            Assert.Equal(FrameReadStatus.NeedMore, Read(ref part, out _, out _));
             ReadOnlySequence<byte> whole = InPieces(frame, random);
-            Assert.Equal(FrameStatus.Done, Read(ref whole, out FrameKind kind, out byte[] read));
+            Assert.Equal(FrameReadStatus.Done, Read(ref whole, out FrameKind kind, out byte[] read));
             Assert.Equal(FrameKind.Messages, kind);
             Assert.Equal(body, read);
             Assert.True(whole.IsEmpty);
@@ -40,19 +40,19 @@ public sealed class FrameTests
         {
             frame[bit / 8] ^= (byte)(1 << (bit % 8));
             ReadOnlySequence<byte> arrived = new(frame);
-            Assert.NotEqual(FrameStatus.Done, Read(ref arrived, out _, out _));
+            Assert.NotEqual(FrameReadStatus.Done, Read(ref arrived, out _, out _));
             frame[bit / 8] ^= (byte)(1 << (bit % 8));
         }
     }
 
     [Theory]
-    [InlineData("GET / HTTP/1.1", (int)FrameStatus.NotAFrame)]
-    [InlineData("R", (int)FrameStatus.NeedMore)]
-    [InlineData("RK\u0002", (int)FrameStatus.UnknownVersion)]
+    [InlineData("GET / HTTP/1.1", (int)FrameReadStatus.NotAFrame)]
+    [InlineData("R", (int)FrameReadStatus.NeedMore)]
+    [InlineData("RK\u0002", (int)FrameReadStatus.UnknownVersion)]
     public void Garbage_is_recognized_by_its_first_bytes(string text, int status)
     {
         ReadOnlySequence<byte> arrived = new(System.Text.Encoding.ASCII.GetBytes(text));
-        Assert.Equal((FrameStatus)status, Read(ref arrived, out _, out _));
+        Assert.Equal((FrameReadStatus)status, Read(ref arrived, out _, out _));
     }
 
     [Fact]
@@ -61,16 +61,16 @@ public sealed class FrameTests
         byte[] frame = Sealed([]);
         BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), 0x8000_0000);
         ReadOnlySequence<byte> arrived = new(frame);
-        Assert.Equal(FrameStatus.TooLarge, Read(ref arrived, out _, out _));
+        Assert.Equal(FrameReadStatus.TooLarge, Read(ref arrived, out _, out _));
     }
 
     [Fact]
     public void A_frame_of_another_cluster_is_refused()
     {
-        FrameBuffer other = new(Form with { ClusterTag = Form.ClusterTag + 1 });
-        other.Add(FrameKind.Messages, [1]);
+        OutgoingFrameBuffer other = new(Form with { ClusterTag = Form.ClusterTag + 1 });
+        other.AddFrame(FrameKind.Messages, [1]);
         ReadOnlySequence<byte> arrived = new(other.WrittenMemory);
-        Assert.Equal(FrameStatus.WrongCluster, Read(ref arrived, out _, out _));
+        Assert.Equal(FrameReadStatus.WrongCluster, Read(ref arrived, out _, out _));
     }
 
     [Fact]
@@ -79,7 +79,7 @@ public sealed class FrameTests
         byte[] body = Hello().Encode();
         HandshakeRequest read = HandshakeRequest.Decode(new ReadOnlySequence<byte>(body))!;
         Assert.Equal(("orders", new NodeId(1), new NodeId(2)), (read.ClusterId, read.From, read.To));
-        Assert.Equal((ConnectionPurpose.Snapshot, WireFormat.VersionMax), (read.Purpose, read.VersionMax));
+        Assert.Equal((ConnectionPurpose.Snapshot, WireFormat.VersionMax), (read.Purpose, read.WireVersionMax));
         // The fields that earlier builds omit may be missing entirely: the address, which is empty here, and the formats.
         int[] missing = [body.Length - LogFormatRangeCodec.EncodedBytes, body.Length - LogFormatRangeCodec.EncodedBytes - 1];
         for (int length = 0; length < body.Length; length++)
@@ -95,9 +95,9 @@ public sealed class FrameTests
             From = new NodeId(1),
             To = new NodeId(2),
             Purpose = ConnectionPurpose.Messages,
-            Address = "db1:7000",
+            AdvertisedAddress = "db1:7000",
         }.Encode();
-        Assert.Equal("db1:7000", HandshakeRequest.Decode(new ReadOnlySequence<byte>(body))!.Address);
+        Assert.Equal("db1:7000", HandshakeRequest.Decode(new ReadOnlySequence<byte>(body))!.AdvertisedAddress);
         Assert.Null(HandshakeRequest.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, body.Length - LogFormatRangeCodec.EncodedBytes - 1))));
     }
 
@@ -111,12 +111,12 @@ public sealed class FrameTests
             From = new NodeId(1),
             To = new NodeId(2),
             Purpose = ConnectionPurpose.Messages,
-            Formats = formats,
+            SupportedLogFormats = formats,
         };
         const string Before = "0100000000000000" + "0200000000000000" + "01010001" + "0163";
         Assert.Equal(Before + "00" + "0100020003000401", Convert.ToHexString(hello.Encode()));
-        Assert.Equal(formats, HandshakeRequest.Decode(new ReadOnlySequence<byte>(hello.Encode()))!.Formats);
-        Assert.Equal(LogFormatRange.First, HandshakeRequest.Decode(new ReadOnlySequence<byte>(Convert.FromHexString(Before)))!.Formats);
+        Assert.Equal(formats, HandshakeRequest.Decode(new ReadOnlySequence<byte>(hello.Encode()))!.SupportedLogFormats);
+        Assert.Equal(LogFormatRange.First, HandshakeRequest.Decode(new ReadOnlySequence<byte>(Convert.FromHexString(Before)))!.SupportedLogFormats);
         byte[] downwards = Convert.FromHexString(Before + "00" + "0100020001000100");
         Assert.Null(HandshakeRequest.Decode(new ReadOnlySequence<byte>(downwards)));
         Assert.Equal("0100" + "0100020003000401", Convert.ToHexString(new HandshakeResponse(1, 0, formats).Encode()));
@@ -149,13 +149,13 @@ public sealed class FrameTests
         new SplittableRandom(1).NextBytes(random);
         WireFormat agreed = Form with { FeatureFlags = WireFormat.CompressionFlag };
         Assert.InRange(LengthOf(agreed, orderly), 1, 1000);
-        Assert.Equal(Frame.HeaderBytes + 100_000, LengthOf(agreed, random));
-        Assert.Equal(Frame.HeaderBytes + 100_000, LengthOf(Form, orderly));
-        Assert.Equal(Frame.HeaderBytes + 99, LengthOf(agreed, orderly[..99]));
+        Assert.Equal(PeerFrameCodec.HeaderBytes + 100_000, LengthOf(agreed, random));
+        Assert.Equal(PeerFrameCodec.HeaderBytes + 100_000, LengthOf(Form, orderly));
+        Assert.Equal(PeerFrameCodec.HeaderBytes + 99, LengthOf(agreed, orderly[..99]));
 
         static int LengthOf(WireFormat format, byte[] body)
         {
-            FrameBuffer buffer = new();
+            OutgoingFrameBuffer buffer = new();
             buffer.BeginFrame();
             buffer.Write(body);
             buffer.EndFrame(FrameKind.Messages, format, compressionThresholdBytes: 100);
@@ -206,14 +206,14 @@ public sealed class FrameTests
 
     private static byte[] Sealed(byte[] body)
     {
-        FrameBuffer written = new(Form);
-        written.Add(FrameKind.Messages, body);
+        OutgoingFrameBuffer written = new(Form);
+        written.AddFrame(FrameKind.Messages, body);
         return written.WrittenMemory.ToArray();
     }
 
-    private static FrameStatus Read(ref ReadOnlySequence<byte> arrived, out FrameKind kind, out byte[] body)
+    private static FrameReadStatus Read(ref ReadOnlySequence<byte> arrived, out FrameKind kind, out byte[] body)
     {
-        FrameStatus status = Frame.TryRead(ref arrived, Form, BodyMax, out kind, out ReadOnlySequence<byte> found);
+        FrameReadStatus status = PeerFrameCodec.TryRead(ref arrived, Form, BodyMax, out kind, out ReadOnlySequence<byte> found);
         body = found.ToArray();
         return status;
     }

@@ -44,12 +44,13 @@ public sealed class HandshakeRefusalTests
 
         using (PeerConnection accepted = PeerConnection.FromSocket(await listener.AcceptAsync(), 0))
         {
-            HandshakeRefusal.Send(accepted, Format, text, (RefusalCode?)sent);
+            HandshakeRefusal.Send(accepted, Format, text, (HandshakeRefusalCode?)sent);
             accepted.LingerBeforeClose();
         }
 
         HandshakeRefusal refusal = (await dialing).Refusal!;
-        Assert.Equal((HandshakeRefusal.RemotePrefix + text, (RefusalCode)understood, true), (refusal.Text, refusal.Code, refusal.IsRemote));
+        Assert.Equal((HandshakeRefusal.PeerRefusalTextPrefix + text, (HandshakeRefusalCode)understood, true),
+            (refusal.Text, refusal.Code, refusal.WasSentByPeer));
     }
 
     [Fact]
@@ -65,9 +66,10 @@ public sealed class HandshakeRefusalTests
         await stream.CopyToAsync(received);
 
         ReadOnlySequence<byte> frames = new(received.ToArray());
-        Assert.Equal(FrameStatus.Done, Frame.TryRead(ref frames, Format, HandshakeRequest.BytesMax, out FrameKind first, out _));
+        Assert.Equal(FrameReadStatus.Done, PeerFrameCodec.TryRead(ref frames, Format, HandshakeRequest.BodyBytesMax, out FrameKind first, out _));
         Assert.Equal(
-            FrameStatus.Done, Frame.TryRead(ref frames, Format, HandshakeRequest.BytesMax, out FrameKind second, out ReadOnlySequence<byte> code));
+            FrameReadStatus.Done,
+            PeerFrameCodec.TryRead(ref frames, Format, HandshakeRequest.BodyBytesMax, out FrameKind second, out ReadOnlySequence<byte> code));
         Assert.Equal((FrameKind.Refusal, FrameKind.RefusalCode, "01"), (first, second, Convert.ToHexString(code.ToArray())));
     }
 }

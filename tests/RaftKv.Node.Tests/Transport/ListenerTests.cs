@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="Workers.AdditionalListenSockets"/>: the addresses that a node listens on.</summary>
+/// <summary>Source: <see cref="Workers.AdditionalListenSocketFactory"/>: the addresses that a node listens on.</summary>
 public sealed class ListenerTests
 {
     [Theory]

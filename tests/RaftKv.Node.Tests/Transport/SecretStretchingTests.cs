@@ -51,11 +51,11 @@ public sealed class SecretStretchingTests
         LegacyAuthenticationPolicy proofs = new(time);
         if (hasPeer)
             proofs.OnUpgradedMemberSeen();
-        Assert.False(proofs.IsAllowed(ConnectionPurpose.Discovery));
+        Assert.False(proofs.MaySendLegacyProof(ConnectionPurpose.Discovery));
 
         time.Advance(TimeSpan.FromSeconds(10));
 
-        Assert.Equal(!hasPeer, proofs.IsAllowed(ConnectionPurpose.Discovery));
+        Assert.Equal(!hasPeer, proofs.MaySendLegacyProof(ConnectionPurpose.Discovery));
     }
 
     [Fact]

@@ -53,12 +53,12 @@ public sealed class SilenceTests : IAsyncDisposable
         one.Start((2, proxy.EndPoint));
         await ArrivesAsync(one, two);
         long idle = proxy.PassedBytes;
-        await Until.True(() => proxy.PassedBytes >= idle + 4 * Frame.HeaderBytes, "signs of life pass");
+        await Until.True(() => proxy.PassedBytes >= idle + 4 * PeerFrameCodec.HeaderBytes, "signs of life pass");
         two.Received.Room = new TaskCompletionSource().Task;
         await ArrivesAsync(one, two);
         proxy.Faults = new ProxyFaults { StallsThere = true };
         long full = proxy.PassedBytes;
-        await Until.True(() => proxy.PassedBytes >= full + 4 * Frame.HeaderBytes, "signs of life come back");
+        await Until.True(() => proxy.PassedBytes >= full + 4 * PeerFrameCodec.HeaderBytes, "signs of life come back");
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class SilenceTests : IAsyncDisposable
     [Fact]
     public async Task A_fetch_from_a_frozen_member_fails_long_before_the_stall_timeout()
     {
-        PatternSnapshotSource source = new(99, Position, 8 * SnapshotChunkCodec.BytesMax);
+        PatternSnapshotSource source = new(99, Position, 8 * SnapshotChunkCodec.ChunkBytesMax);
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = Short, HandshakeTimeout = 5 * Short, SnapshotStallTimeout = TimeSpan.FromHours(1) });
         TcpMember two = Open(new TcpMember(2) { Snapshots = source });
         FaultProxy proxy = Open(new FaultProxy(two.Address, seed: 1));
@@ -98,7 +98,7 @@ public sealed class SilenceTests : IAsyncDisposable
     public async Task A_fetch_waits_for_a_responsive_member_with_a_slow_disk()
     {
         using ManualResetEventSlim disk = new();
-        PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunkCodec.BytesMax) { Reading = _ => disk.Wait(Until.WaitLimit) };
+        PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunkCodec.ChunkBytesMax) { Reading = _ => disk.Wait(Until.WaitLimit) };
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = 3 * Short, Features = 0 });
         TcpMember two = Open(new TcpMember(2) { Snapshots = source });
         FaultProxy proxy = Open(new FaultProxy(two.Address, seed: 1));
@@ -109,7 +109,7 @@ public sealed class SilenceTests : IAsyncDisposable
         one.Transport.FetchSnapshot(default, Order, sink);
         await Until.True(() => sink.Begins.Count > 0, "the fetch has begun");
         long passed = proxy.PassedBytes;
-        await Until.True(() => proxy.PassedBytes > passed + 4 * Frame.HeaderBytes, "the member is asked whether it runs");
+        await Until.True(() => proxy.PassedBytes > passed + 4 * PeerFrameCodec.HeaderBytes, "the member is asked whether it runs");
         disk.Set();
         Assert.Null(await sink.Ended.WaitAsync(Until.WaitLimit));
         Assert.Equal([0], sink.Begins);

@@ -36,8 +36,8 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    [InlineData(SnapshotChunkCodec.BytesMax)]
-    [InlineData(SnapshotChunkCodec.BytesMax + 1)]
+    [InlineData(SnapshotChunkCodec.ChunkBytesMax)]
+    [InlineData(SnapshotChunkCodec.ChunkBytesMax + 1)]
     public async Task Snapshots_of_any_length_arrive_even_if_the_length_is_unknown_in_advance(long length)
     {
         PatternSnapshotSource source = new(5, Position, length) { SaysLength = false };
@@ -58,13 +58,13 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         two.Start((1, one.Address));
         TcpTransport transport = one.Start((2, two.Address));
         PatternSnapshotSink first = new();
-        first.Writing = end => _ = end > 3 * SnapshotChunkCodec.BytesMax + 100_000 ? throw new IOException("the disk is full") : end;
+        first.Writing = end => _ = end > 3 * SnapshotChunkCodec.ChunkBytesMax + 100_000 ? throw new IOException("the disk is full") : end;
         transport.FetchSnapshot(Group, Order(), first);
         Assert.Equal("the disk is full", await Ended(first));
         PatternSnapshotSink second = new(first.Holding);
         transport.FetchSnapshot(Group, Order(), second);
         Assert.Null(await Ended(second));
-        Assert.Equal([3 * SnapshotChunkCodec.BytesMax], second.Begins);
+        Assert.Equal([3 * SnapshotChunkCodec.ChunkBytesMax], second.Begins);
         Assert.Equal(1, _source.Opened);
     }
 
@@ -85,7 +85,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source });
         two.Start((1, one.Address));
-        PatternSnapshotSink sink = new(new SnapshotHolding(98, SnapshotChunkCodec.BytesMax));
+        PatternSnapshotSink sink = new(new SnapshotHolding(98, SnapshotChunkCodec.ChunkBytesMax));
         one.Start((2, two.Address)).FetchSnapshot(Group, Order(), sink);
         Assert.Null(await Ended(sink));
         Assert.Equal([0], sink.Begins);
@@ -150,12 +150,12 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     {
         ManualTime time = new();
         ByteRateLimiter limit = new(1000, time);
-        Assert.Equal(TimeSpan.Zero, limit.Reserve(500));
-        Assert.Equal(TimeSpan.FromMilliseconds(500), limit.Reserve(500));
+        Assert.Equal(TimeSpan.Zero, limit.ReserveAndGetDelay(500));
+        Assert.Equal(TimeSpan.FromMilliseconds(500), limit.ReserveAndGetDelay(500));
         time.Advance(TimeSpan.FromMilliseconds(100));
-        Assert.Equal(TimeSpan.FromMilliseconds(900), limit.Reserve(500));
+        Assert.Equal(TimeSpan.FromMilliseconds(900), limit.ReserveAndGetDelay(500));
         time.Advance(TimeSpan.FromSeconds(2));
-        Assert.Equal(TimeSpan.Zero, limit.Reserve(500));
+        Assert.Equal(TimeSpan.Zero, limit.ReserveAndGetDelay(500));
     }
 
     [Fact]

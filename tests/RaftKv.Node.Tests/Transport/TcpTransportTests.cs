@@ -120,8 +120,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using Socket member = await IntroducedAsync(One);
-        byte[] frame = new byte[Frame.HeaderBytes];
-        Frame.WriteHeader(frame, FrameKind.Messages, Form);
+        byte[] frame = new byte[PeerFrameCodec.HeaderBytes];
+        PeerFrameCodec.WriteHeader(frame, FrameKind.Messages, Form);
         BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), 0x8000_0000);
         await member.SendAsync(frame, TestContext.Current.CancellationToken);
         await Loopback.ReadToEndAsync(member);
@@ -141,10 +141,10 @@ public sealed class TcpTransportTests : IAsyncDisposable
         await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.Single(_log.Lines(RefusedEvent));
         using Socket both = await IntroducedAsync(One, versionMin: 0, versionMax: 9);
-        byte[] welcome = new byte[Frame.HeaderBytes + 2];
+        byte[] welcome = new byte[PeerFrameCodec.HeaderBytes + 2];
         for (int count = 0; count < welcome.Length;)
             count += await both.ReceiveAsync(welcome.AsMemory(count), TestContext.Current.CancellationToken);
-        Assert.Equal((FrameKind.Welcome, 1), ((FrameKind)welcome[3], welcome[Frame.HeaderBytes]));
+        Assert.Equal((FrameKind.Welcome, 1), ((FrameKind)welcome[3], welcome[PeerFrameCodec.HeaderBytes]));
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using Socket member = await IntroducedAsync(One);
-        FrameBuffer frames = new(Form);
+        OutgoingFrameBuffer frames = new(Form);
         frames.BeginFrame();
         frames.AddMessage(Beat(new NodeId(3), Two, 1));
         frames.EndFrame(FrameKind.Messages);
@@ -236,7 +236,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         WorkerPool threads = new("sender test", 2);
         using PeerSender sender =
             new(options, Two, address, new PeerConnector(options, () => ""), new SendQueueMemoryLimiter(1024 * 1024), _atOne, threads);
-        threads.Add(sender.Run);
+        threads.Enqueue(sender.Run);
         await Until.True(() => sender.PeerFormats is not null, "the members are connected");
         Task requesting = Task.Run(
             () =>
@@ -262,12 +262,12 @@ public sealed class TcpTransportTests : IAsyncDisposable
     [Fact]
     public void A_full_queue_rejects_a_message()
     {
-        int bytes = FrameBuffer.EncodedSize(Beat(One, Two, 1));
+        int bytes = OutgoingFrameBuffer.EncodedSize(Beat(One, Two, 1));
         SendQueueMemoryLimiter room = new(2 * bytes - 1);
         PeerSendQueue queue = new(room);
         Assert.True(queue.TryAdd(Beat(One, Two, 1)));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
-        FrameBuffer portion = Assert.Single(queue.Take(out _, out _));
+        OutgoingFrameBuffer portion = Assert.Single(queue.TakeForSending(out _, out _));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
         Assert.Equal(bytes, room.UsedBytes);
         queue.ReturnToPool(portion);
@@ -278,7 +278,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     [Fact]
     public void A_stuck_peer_uses_only_its_own_share_and_a_removed_peer_frees_it()
     {
-        int bytes = FrameBuffer.EncodedSize(Beat(One, Two, 1));
+        int bytes = OutgoingFrameBuffer.EncodedSize(Beat(One, Two, 1));
         SendQueueMemoryLimiter room = new(10 * bytes);
         room.SetPeerCount(2);
         PeerSendQueue stuck = new(room);
@@ -286,7 +286,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Assert.Equal(5, Enumerable.Range(0, 100).Count(n => stuck.TryAdd(Beat(One, Two, n))));
         Assert.Equal(5, Enumerable.Range(0, 100).Count(n => other.TryAdd(Beat(One, Two, n))));
         Assert.Equal(10 * bytes, room.UsedBytes);
-        FrameBuffer taken = Assert.Single(stuck.Take(out _, out _));
+        OutgoingFrameBuffer taken = Assert.Single(stuck.TakeForSending(out _, out _));
         stuck.Close();
         Assert.Equal(5 * bytes, room.UsedBytes);
         stuck.ReturnToPool(taken);
@@ -333,15 +333,15 @@ public sealed class TcpTransportTests : IAsyncDisposable
     private async Task<Socket> IntroducedAsync(NodeId from, byte versionMin = 1, byte versionMax = 1)
     {
         Socket socket = await Loopback.ConnectAsync(Loopback.AddressOf(_socketTwo));
-        FrameBuffer hello = new(WireFormat.ForHandshake("orders"));
-        hello.Add(FrameKind.Hello, new HandshakeRequest
+        OutgoingFrameBuffer hello = new(WireFormat.ForHandshake("orders"));
+        hello.AddFrame(FrameKind.Hello, new HandshakeRequest
         {
             ClusterId = "orders",
             From = from,
             To = Two,
             Purpose = ConnectionPurpose.Messages,
-            VersionMin = versionMin,
-            VersionMax = versionMax,
+            WireVersionMin = versionMin,
+            WireVersionMax = versionMax,
         }.Encode());
         await socket.SendAsync(hello.WrittenMemory);
         return socket;

@@ -128,9 +128,9 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
         WireFormat format = WireFormat.ForHandshake("orders") with { Version = WireFormat.VersionMax };
         byte[] frame = SealedFrame(100);
         byte[] beginnings = [.. frame[..3], .. frame[..7], .. new byte[20], .. frame[..4]];
-        Assert.False(Frame.ContainsHeader(beginnings, format));
-        Assert.True(Frame.ContainsHeader([.. beginnings, .. frame], format));
-        Assert.False(Frame.ContainsHeader(frame, format with { ClusterTag = 1 }));
+        Assert.False(PeerFrameCodec.ContainsHeader(beginnings, format));
+        Assert.True(PeerFrameCodec.ContainsHeader([.. beginnings, .. frame], format));
+        Assert.False(PeerFrameCodec.ContainsHeader(frame, format with { ClusterTag = 1 }));
     }
 
     [Fact]
@@ -162,8 +162,8 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
         NodeId self, TcpMember to, ConnectionPurpose purpose = ConnectionPurpose.Messages)
     {
         Socket socket = await Loopback.ConnectAsync(to.Address);
-        FrameBuffer hello = new(WireFormat.ForHandshake("orders"));
-        hello.Add(FrameKind.Hello, new HandshakeRequest
+        OutgoingFrameBuffer hello = new(WireFormat.ForHandshake("orders"));
+        hello.AddFrame(FrameKind.Hello, new HandshakeRequest
         {
             ClusterId = "orders",
             From = self,
@@ -177,7 +177,7 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
     private static byte[] SealedFrame(int bytes)
     {
         byte[] frame = new byte[bytes];
-        Frame.WriteHeader(frame, FrameKind.Messages, WireFormat.ForHandshake("orders") with { Version = WireFormat.VersionMax });
+        PeerFrameCodec.WriteHeader(frame, FrameKind.Messages, WireFormat.ForHandshake("orders") with { Version = WireFormat.VersionMax });
         return frame;
     }
 

@@ -242,7 +242,7 @@ public sealed class AutopilotTests
     {
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
-            Seed = seed, Members = initialMembers, Voters = 3, ZoneOf = zoneOf, OrdinalOf = ordinalOf, Formats = Today,
+            Seed = seed, Members = initialMembers, Voters = 3, ZoneOf = zoneOf, PodOrdinalOf = ordinalOf, Formats = Today,
             OpenMachine = (_, _) => new ListMachine(),
         });
         Write(cluster, 3);

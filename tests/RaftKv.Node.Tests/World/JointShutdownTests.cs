@@ -35,7 +35,7 @@ public sealed class JointShutdownTests
     {
         SimulatedCluster cluster = Settled(1);
         Drain([.. cluster.Nodes]);
-        Dictionary<SimulatedNode, DrainCompletedInput> drained = cluster.Nodes.ToDictionary(node => node, _ => new DrainCompletedInput());
+        Dictionary<SimulatedNode, ApplicationDrainedInput> drained = cluster.Nodes.ToDictionary(node => node, _ => new ApplicationDrainedInput());
         foreach (SimulatedNode node in cluster.Nodes)
             node.PostInput(drained[node]);
         cluster.Run(2 * Second);
@@ -51,7 +51,7 @@ public sealed class JointShutdownTests
         SimulatedCluster cluster = Settled(1);
         (SimulatedNode early, SimulatedNode[] late) = (cluster.Leader!, Followers(cluster));
         Drain(early);
-        DrainCompletedInput closing = new();
+        ApplicationDrainedInput closing = new();
         early.PostInput(closing);
         cluster.RunUntil(() => closing.WhenSafeToClose.IsCompleted && cluster.Leader is { } next && next != early);
         cluster.Leader!.TransferLeadership(early.Id);
@@ -159,7 +159,8 @@ public sealed class JointShutdownTests
         Assert.NotNull(write.Result);
     }
 
-    private static void Drain(params SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.PostInput(new DrainStartedInput(GraceTicks)));
+    private static void Drain(params SimulatedNode[] nodes) =>
+        Array.ForEach(nodes, node => node.PostInput(new ApplicationDrainStartedInput(GraceTicks)));
 
     private static void Stop(SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.Stop());
 }

@@ -9,7 +9,7 @@ internal sealed class MemberFacts(TestMember member)
 
     public bool IsLeader { get; } = member.IsUp && member.Core.Role == Role.Leader;
 
-    public bool HoldsLease { get; } = member.IsUp && member.Core.Protocol.Role is LeaderRole { MayServeByLease: true };
+    public bool HoldsLease { get; } = member.IsUp && member.Core.Protocol.Role is LeaderRole { MayServeLeaseReads: true };
 
     public bool IsWitness { get; } = member.Core.Protocol.Configuration.IsWitness(member.Id);
 

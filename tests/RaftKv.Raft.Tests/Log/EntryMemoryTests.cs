@@ -56,7 +56,7 @@ public sealed class EntryMemoryTests
     {
         (RaftLog log, Entry[] joined) = (Filled(3), []);
         log.TakeUnwritten(1, ref joined);
-        log.RewriteAfter(At(2));
+        log.MarkUnwrittenAfter(At(2));
         log.OnPersisted(1);
         Assert.Equal((At(2), new LogIndex(2)), (log.Base, log.DurableIndex));
         Assert.Equal(At(3), Assert.Single(log.TakeUnwritten(2, ref joined).Entries.ToArray()).Position);

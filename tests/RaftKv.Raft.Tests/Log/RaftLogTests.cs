@@ -52,12 +52,12 @@ public sealed class RaftLogTests
         RaftLog log = NewLog();
         Append(log, 1, 3 * EntryChunk.EntriesMax);
         TakeUnwritten(log, 1);
-        log.ShrinkWindow(0, log.LastIndex);
+        log.EvictDurableEntries(0, log.LastIndex);
         Assert.Equal(new LogIndex(1), log.FirstInMemory);
         log.OnPersisted(1);
-        log.ShrinkWindow(0, new LogIndex(EntryChunk.EntriesMax));
+        log.EvictDurableEntries(0, new LogIndex(EntryChunk.EntriesMax));
         Assert.Equal(new LogIndex(EntryChunk.EntriesMax + 1), log.FirstInMemory);
-        log.ShrinkWindow(0, log.LastIndex);
+        log.EvictDurableEntries(0, log.LastIndex);
         Assert.False(log.IsInMemory(log.LastIndex));
         Assert.Equal(0, log.BytesInMemory);
     }
@@ -70,7 +70,7 @@ public sealed class RaftLogTests
         long bytes = log.UncommittedBytes;
         TakeUnwritten(log, 1);
         log.OnPersisted(1);
-        log.ShrinkWindow(0, log.LastIndex);
+        log.EvictDurableEntries(0, log.LastIndex);
         Assert.Equal((0, bytes), (log.BytesInMemory, log.UncommittedBytes));
         log.OnCommitted(new LogIndex(5));
         Assert.Equal(bytes, log.UncommittedBytes);
@@ -82,12 +82,12 @@ public sealed class RaftLogTests
     public void Large_entries_are_evicted_a_few_at_a_time()
     {
         RaftLog log = NewLog();
-        log.SetWindowTarget(4096);
+        log.SetInMemoryTargetBytes(4096);
         for (int i = 1; i <= 100; i++)
             log.Append(new Entry(new LogPosition(new Term(1), new LogIndex(i)), EntryKind.Command, new byte[10_000]));
         TakeUnwritten(log, 1);
         log.OnPersisted(1);
-        log.ShrinkWindow(100_000, log.LastIndex);
+        log.EvictDurableEntries(100_000, log.LastIndex);
         Assert.InRange(log.BytesInMemory, 60_000, 100_000);
     }
 

@@ -32,7 +32,7 @@ public sealed class IdentityTests
     {
         LogPosition start = new(new Term(1), new LogIndex(5));
         ConfigurationHistory history = new(new RaftRestore { Base = start, Last = start.Index, Configuration = Configuration.Parse(configuration) });
-        Assert.Equal(expected, history.IdentityEntryIndex.Value);
+        Assert.Equal(expected, history.FirstIndexWithGroupIdentity.Value);
     }
 
     [Fact]

@@ -111,7 +111,7 @@ internal sealed class Fingerprint
     [
         .. type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly)
             .Where(field => !IgnoredTypes.Contains(field.FieldType) && !IgnoredFields.Contains(field.Name))
-            .Where(field => field.FieldType != typeof(Replicator) || type == typeof(LeaderRole)),
+            .Where(field => field.FieldType != typeof(LogReplicator) || type == typeof(LeaderRole)),
         .. FieldsOf(type.BaseType),
     ];
 }

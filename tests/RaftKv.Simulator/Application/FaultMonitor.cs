@@ -65,11 +65,11 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         if (step is not null || isElected || isImpaired || Faults != 0 || leader is null
             || _members.Any(member => _cluster.Node(member).Driver?.Leader != leader.Id))
         {
-            Record(Incident ??= new Incident(workload.Now), step, isElected, isImpaired);
+            Record(Incident ??= new Incident(workload.VirtualNowMicros), step, isElected, isImpaired);
             if (leader is null)
                 CheckFailover(Incident);
         }
-        else if (Incident is { } ended && workload.Now - ended.EndMicros >= FeatureWorkload.Second)
+        else if (Incident is { } ended && workload.VirtualNowMicros - ended.EndMicros >= FeatureWorkload.Second)
         {
             Incident = null;
             Recovered?.Invoke(ended);
@@ -78,11 +78,11 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
 
     /// <summary>Whether a member's store refuses puts, or is about to.</summary>
     public bool IsFull(SimulatedNode node) => node is { IsWorking: true, Machine: KeyValueStateMachine machine }
-        && (machine.Alarms.Count > 0 || (workload.Application!.StoreBytesMax is > 0 and var quota && machine.Store.UsedBytes > quota * 3 / 4));
+        && (machine.Alarms.Count > 0 || (workload.Application!.StoreQuotaBytes is > 0 and var quota && machine.Store.UsedBytes > quota * 3 / 4));
 
     private void Record(Incident incident, string? step, bool isElected, bool isImpaired)
     {
-        _unhealthyAt = incident.EndMicros = workload.Now;
+        _unhealthyAt = incident.EndMicros = workload.VirtualNowMicros;
         incident.Elections += isElected ? 1 : 0;
         incident.IsOnlyDowntime &= !isImpaired;
         incident.IsAbrupt |= _mayLosePower || _voters.Length == 2;
@@ -96,8 +96,9 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         if (_voters.Length < 3 || !ClockRatesAgree || incident is not { IsOnlyDowntime: true, IsAbrupt: false, Elections: 0, Steps: [var step] })
             return;
         long? microsMax = step switch { "kill" or "stop" or "restart" => 900_000, "crash" => 5_000_000, _ => null };
-        if (_leaderSeenAt > 0 && workload.Now - _leaderSeenAt > microsMax)
-            throw new SimulationException($"At {workload.Now} us, a healthy quorum has had no leader for {microsMax / 1000} ms after '{step}'.");
+        if (_leaderSeenAt > 0 && workload.VirtualNowMicros - _leaderSeenAt > microsMax)
+            throw new SimulationException(
+                $"At {workload.VirtualNowMicros} us, a healthy quorum has had no leader for {microsMax / 1000} ms after '{step}'.");
     }
 
     // Returns whether the membership has changed.
@@ -108,28 +109,28 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
             return false;
         (NodeId[] members, NodeId[] voters) = ([.. status.Configuration.Members()], [.. status.Configuration.Voters]);
         bool isChanged = !members.SequenceEqual(_members) || !voters.SequenceEqual(_voters);
-        long erased = ((KeyValueStateMachine)leader.Machine!).Erasure.Revision;
+        long erased = ((KeyValueStateMachine)leader.Machine!).AppliedErasureRecord.Revision;
         if (isChanged)
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Members);
         if (erased > _erasedRevision)
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Erasure);
         (_members, _voters, _term, _erasedRevision) = (members, voters, status.Term, Math.Max(erased, _erasedRevision));
         Format = Math.Max(Format, leader.Driver.ActiveFormat.Machine);
-        _leaderSeenAt = workload.Now;
+        _leaderSeenAt = workload.VirtualNowMicros;
         return isChanged;
     }
 
     private FaultClasses Observe(SimulatedNode node)
     {
         NodeConditions conditions = node.Conditions;
-        (long boot, long error, LogFormatRange build) = _lastObserved.GetValueOrDefault(node.Id, (node.BootNumber, 0, node.ProcessFormats));
-        _lastObserved[node.Id] = (node.BootNumber, conditions.WallClockErrorMicros, node.ProcessFormats);
-        bool hasJumped = error != conditions.WallClockErrorMicros && workload.Now > SetupMicros;
+        (long boot, long error, LogFormatRange build) = _lastObserved.GetValueOrDefault(node.Id, (node.BootNumber, 0, node.ProcessSupportedFormats));
+        _lastObserved[node.Id] = (node.BootNumber, conditions.WallClockAheadMicros, node.ProcessSupportedFormats);
+        bool hasJumped = error != conditions.WallClockAheadMicros && workload.VirtualNowMicros > SetupMicros;
         bool hasWrongRate = Math.Abs(conditions.TickMicros - workload.TickMicros) > DriftMax * workload.TickMicros;
         ClockRatesAgree &= !hasWrongRate;
         if (hasJumped)
             _jumpedClocks.Add(node.Id);
-        if (build != node.ProcessFormats)
+        if (build != node.ProcessSupportedFormats)
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Builds);
         if (!_members.Contains(node.Id))
             return FaultClasses.None;
@@ -138,7 +139,7 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         return FlagIf(!node.IsWorking || boot != node.BootNumber, FaultClasses.Crash)
             | FlagIf(node.IsPaused, FaultClasses.Pause)
             | FlagIf(hasJumped || hasWrongRate, FaultClasses.Clock)
-            | FlagIf(conditions.EntryBytesMax is not null || workload.Now < node.OverloadedUntilMicros, FaultClasses.Memory)
+            | FlagIf(conditions.EntryBytesMax is not null || workload.VirtualNowMicros < node.OverloadedUntilMicros, FaultClasses.Memory)
             | FlagIf(isSlow || node.Disk.CapacityBytes != long.MaxValue, FaultClasses.Disk)
             | FlagIf(node is { IsWorking: true, IsWitness: false } && !hasDiverged && !workload.TrustedMembers().Contains(node), FaultClasses.Damage)
             | FlagIf(hasDiverged, FaultClasses.Divergence);

@@ -28,7 +28,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     private long? _deadline;
     private bool _isFinished;
 
-    public long StoreBytesMax { get; set; }
+    public long StoreQuotaBytes { get; set; }
 
     public KeyValueWorkload Workload => workload;
 
@@ -36,14 +36,14 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     public FaultMonitor Monitor => field ??= new FaultMonitor(workload);
 
-    public long Now => workload.Now;
+    public long Now => workload.VirtualNowMicros;
 
     /// <summary>The replicas that are running and not paused.</summary>
     public IEnumerable<Replica> Replicas => _replicas.Values.Where(static replica => replica.IsRunning);
 
     public Replica? Leader => Replicas.FirstOrDefault(replica => replica.Node == Cluster.Leader);
 
-    public async Task ActAsync(string[] words, SimulatedNode node, SplittableRandom random)
+    public async Task RunClientActionAsync(string[] words, SimulatedNode node, SplittableRandom random)
     {
         WorkloadKind kind = Array.Find(kinds, kind => kind.Name == words[0]) ?? throw new FormatException($"'{words[0]}' is not a workload.");
         if (words is [_, "on", .. var settings])
@@ -58,7 +58,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         }
     }
 
-    public void Poll(string? fault)
+    public void ObserveCluster(string? fault)
     {
         if (coverage is not null && Cluster.FeatureExercised is null)
         {
@@ -80,10 +80,10 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             feature.Poll();
     }
 
-    public Task StopAsync(SimulatedNode node) =>
+    public Task StopBackgroundWorkAsync(SimulatedNode node) =>
         _replicas.GetValueOrDefault(node.Id) is { IsAlive: true } replica ? replica.StopAsync() : Task.CompletedTask;
 
-    public async Task FinishAsync()
+    public async Task FinishAfterFaultsAsync()
     {
         if (_features.Count == 0)
             return;
@@ -104,7 +104,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     public void MarkExercised(ExercisedFeature feature)
     {
         if (Environment.CurrentManagedThreadId != _threadId)
-            Cluster.Violation ??= new SimulationException($"{feature} has left the simulation's thread.");
+            Cluster.FirstViolation ??= new SimulationException($"{feature} has left the simulation's thread.");
         Cluster.FeatureExercised?.Invoke(feature);
     }
 
@@ -112,7 +112,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     public void Fail(string violation)
     {
         if (!workload.HasEverDiverged)
-            Cluster.Violation ??= new SimulationException(violation);
+            Cluster.FirstViolation ??= new SimulationException(violation);
     }
 
     public void Require(bool condition, string violation)
@@ -123,7 +123,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     /// <summary>Whether every call since a time had to succeed: the cluster was healthy, and the scenario has no limit that rejects calls.</summary>
     public bool MustServeSince(long micros) =>
-        Monitor.IsHealthySince(micros) && StoreBytesMax == 0
+        Monitor.IsHealthySince(micros) && StoreQuotaBytes == 0
         && (workload.StoreFeatures & (StoreFeatures.FewSessions | StoreFeatures.TightMemoryBudget)) == 0;
 
     /// <summary>Returns a random running replica, or the given one if there is none.</summary>
@@ -152,7 +152,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     public async Task RetryAsync(Func<Replica, Task> call)
     {
         while (Leader is not { } leader || !await TryAsync(leader, () => call(leader)))
-            await workload.PauseAsync(ScenarioRunner.PollMicros);
+            await workload.PauseAsync(ScenarioRunner.ClusterCheckIntervalMicros);
     }
 
     /// <summary>Reads the keys under a prefix with a linearizable read.</summary>
@@ -170,7 +170,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         {
             if (Now > end)
                 Fail($"{violation()} {secondsMax} s after the last fault.");
-            await workload.PauseAsync(ScenarioRunner.PollMicros);
+            await workload.PauseAsync(ScenarioRunner.ClusterCheckIntervalMicros);
         }
     }
 

@@ -96,7 +96,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
             _hasPeers |= registered.Length >= 3 && _schedulers.Count >= 3 && _schedulers.TrueForAll(entry => entry.Scheduler.State?.HasPeers == true);
             _hasPeers &= !(app.Now - _soleReplica?.Since > SoleReplicaMicrosMax);
         });
-        int wrongClocks = Math.Max(app.Monitor.JumpedClocks, app.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0));
+        int wrongClocks = Math.Max(app.Monitor.JumpedClocks, app.Cluster.Nodes.Count(static node => node.Conditions.WallClockAheadMicros != 0));
         _mayFollowWrongClock |= wrongClocks > (_hasPeers && app.Monitor.ClockRatesAgree ? 1 : 0);
     }
 
@@ -108,7 +108,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         // A crashed replica's registration takes ten seconds to expire, and a new leader may extend it. Runs that were completed early are not
         // repeated, so the job may also rest until the correct time has passed them.
         await app.WaitUntilAsync(
-            () => _runsOnTime >= 2 && _schedulers.TrueForAll(entry => entry.Scheduler.Problem is null || !IsUndamaged(entry.Replica)),
+            () => _runsOnTime >= 2 && _schedulers.TrueForAll(entry => entry.Scheduler.UnavailableReason is null || !IsUndamaged(entry.Replica)),
             _mayFollowWrongClock ? 165 : 45,
             () => $"The job does not run on time by its newest schedule ({_schedulers.FirstOrDefault().Scheduler?.State})");
         IReadOnlyList<KeyValue> committed = await app.ReadAsync(JobLedger.Prefix);
@@ -164,7 +164,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     private async Task RunAsync(Replica replica, JobRun run, CancellationToken cancel)
     {
         JobLedger.Attempt attempt = new(run.DueTime, run.FencingToken, () => replica.IsRunning && !cancel.IsCancellationRequested);
-        DateTimeOffset now = replica.Time.GetUtcNow().AddMicroseconds(-replica.Node.Conditions.WallClockErrorMicros);
+        DateTimeOffset now = replica.Time.GetUtcNow().AddMicroseconds(-replica.Node.Conditions.WallClockAheadMicros);
         DateTimeOffset slowest = app.Replicas.Append(replica).Min(static entry => entry.Time.GetUtcNow());
         bool isScheduled = IsScheduled(run.DueTime);
         app.Require(_mayFollowWrongClock || run.DueTime <= now || !isScheduled, $"The run for {run.DueTime:O} starts early, at {now:O}.");

@@ -19,7 +19,7 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     /// <summary>A delay that outlasts the run.</summary>
     public static readonly TimeSpan ParkedDelay = TimeSpan.FromDays(1000);
 
-    private static readonly QueueKeys Keys = new(Queue);
+    private static readonly QueueKeyLayout Keys = new(Queue);
 
     public List<Item> Items { get; } = [];
 
@@ -28,7 +28,7 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
 
     /// <summary>Whether a date means the same on all replicas. QueueDelayTests covers a minority of wrong clocks.</summary>
     public bool AreClocksCorrect => app.Monitor is { JumpedClocks: 0, ClockRatesAgree: true }
-        && app.Cluster.Nodes.All(static node => node.Conditions.WallClockErrorMicros == 0);
+        && app.Cluster.Nodes.All(static node => node.Conditions.WallClockAheadMicros == 0);
 
     public Item Add(TimeSpan delay, int failures)
     {
@@ -80,7 +80,7 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     private static IEnumerable<KeyValue> WithPrefix(IReadOnlyList<KeyValue> stored, string prefix) =>
         stored.Where(pair => pair.KeyText.StartsWith(prefix, StringComparison.Ordinal));
 
-    private static bool IsFirstDelay(KeyValue claim) => ClaimRecord.Read(claim) is var record && record.Until - record.Since == ParkedDelay;
+    private static bool IsFirstDelay(KeyValue claim) => QueueItemClaimRecord.Read(claim) is var record && record.Until - record.Since == ParkedDelay;
 
     private bool HasPassed(long sinceMicros, TimeSpan delay) => app.Monitor is not { ClockRatesAgree: true, MeasuresDowntime: true }
         || app.Now - sinceMicros >= delay.TotalMicroseconds * (1 - FaultMonitor.DriftMax);

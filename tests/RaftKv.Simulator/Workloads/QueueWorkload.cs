@@ -18,7 +18,7 @@ namespace RaftKv.Simulator.Workloads;
 internal sealed class QueueWorkload : FeatureWorkload
 {
     private static readonly JsonTypeInfo<int> IntType = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
-    private static readonly KeyRange PauseKey = new QueueKeys(Queue).PausedKey;
+    private static readonly KeyRange PauseKey = new QueueKeyLayout(Queue).PausedKey;
 
     private readonly SimulatedApplication _app;
     private readonly SplittableRandom _random;

@@ -26,7 +26,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
     private long _faultAt;
     private bool _hasFilled;
 
-    public QuotaWorkload(SimulatedApplication app) => (_app, app.StoreBytesMax) = (app, QuotaBytes);
+    public QuotaWorkload(SimulatedApplication app) => (_app, app.StoreQuotaBytes) = (app, QuotaBytes);
 
     public static void Draw(WorkloadPlan plan)
     {
@@ -112,7 +112,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
 
     private bool HasItems()
     {
-        (bool hasItems, KeyRange items) = (true, new QueueKeys(Queue).Items.AllKeys);
+        (bool hasItems, KeyRange items) = (true, new QueueKeyLayout(Queue).Items.AllKeys);
         _app.Inspect(view => hasItems = view.Range(new() { Key = items.Start, RangeEnd = items.End!.Value, CountOnly = true }).Count > 0);
         return hasItems;
     }

@@ -16,7 +16,7 @@ public class BackgroundPageWriterTests
     // Only the test starts checkpoints, so it knows their content.
     private static readonly MvccOptions Options = new()
     {
-        PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 400_000, WritesAhead = true, IdleMilliseconds = Timeout.Infinite,
+        PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 400_000, WritesAhead = true, IdleBeforeShrinkMilliseconds = Timeout.Infinite,
     };
 
     [Fact]
@@ -70,7 +70,7 @@ public class BackgroundPageWriterTests
         using var hangs = new ManualResetEventSlim();
         using var goesOn = new ManualResetEventSlim(initialState: true);
         using var directory = new SlowDirectory(new SimulatedDisk(new SplittableRandom(1)).Root, hangs, goesOn);
-        var options = new MvccOptions { ReserveBytes = 0, WritesAhead = true, IdleMilliseconds = Timeout.Infinite };
+        var options = new MvccOptions { ReserveBytes = 0, WritesAhead = true, IdleBeforeShrinkMilliseconds = Timeout.Infinite };
         using MvccStore store = MvccStore.Open(directory, options);
         int number = 0;
 

@@ -29,8 +29,8 @@ public class BufferedVersionsTests
                 if (step % 5 == 4)
                     one.Checkpoint();
                 one.MergeBufferedStep(5);
-                waited += BufferedVersionLookup.Count(one.Trees.CurrentState.Trees);
-                Assert.Equal(0, BufferedVersionLookup.Count(other.Trees.CurrentState.Trees));
+                waited += BufferedVersionLookup.EstimateBufferedKeyCount(one.Trees.CurrentState.Trees);
+                Assert.Equal(0, BufferedVersionLookup.EstimateBufferedKeyCount(other.Trees.CurrentState.Trees));
                 if (step % 10 == 9)
                     Assert.Equal(Seen(other), Seen(one));
             }
@@ -50,7 +50,7 @@ public class BufferedVersionsTests
             store.Checkpoint();
             Put(store, 1);
             before = Seen(store);
-            Assert.Equal(400, BufferedVersionLookup.Count(store.Trees.CurrentState.Trees));
+            Assert.Equal(400, BufferedVersionLookup.EstimateBufferedKeyCount(store.Trees.CurrentState.Trees));
             store.Checkpoint();
         }
         using (MvccStore store = MvccStore.Open(disk.Root, AtOnce))
@@ -61,7 +61,8 @@ public class BufferedVersionsTests
             }
             Assert.Equal(
                 (0, 0),
-                (BufferedVersionLookup.Count(store.Trees.CurrentState.Trees), store.Trees.CurrentState.Trees[MvccTreeId.BufferedVersions].Count));
+                (BufferedVersionLookup.EstimateBufferedKeyCount(store.Trees.CurrentState.Trees),
+                    store.Trees.CurrentState.Trees[MvccTreeId.BufferedVersions].EntryCount));
             Assert.Equal(before, Seen(store));
             store.Checkpoint();
             Assert.Empty(store.Check().Defects);

@@ -70,7 +70,7 @@ public class DamagedDumpTests
                 changed[random.Next(changed.Length)] = (byte)random.Next(256);
             List<byte> forged = [.. Small[..MagicBytes]];
             foreach (byte[] block in blocks)
-                forged.AddRange(new CompressedBlockWriter().Write(block, forged.Count).Span);
+                forged.AddRange(new CompressedBlockWriter().EncodeBlock(block, forged.Count).Span);
             SimulatedDisk disk = DumpTests.NewDisk();
             if (Record.Exception(() => DumpTests.Load([.. forged], disk.Root, 1000)) is { } refusal)
                 refused += Assert.IsType<StorageCorruptException>(refusal).Offset > 0 ? 1 : 0;
@@ -106,7 +106,7 @@ public class DamagedDumpTests
         SimulatedDisk disk = DumpTests.NewDisk();
         using MvccStore store = MvccStore.Open(disk.Root, DumpTests.Options);
         DumpTests.Write(store, 1, (batch, _) => batch.Put("key"u8, "value"u8));
-        store.Trees.File.Write(store.Trees.LastCheckpoint.Trees[MvccTreeId.Keys].Root.Page, new byte[1024]);
+        store.Trees.File.Write(store.Trees.LastCheckpoint.Trees[MvccTreeId.Keys].Root.PageNumber, new byte[1024]);
 
         Assert.Throws<StorageCorruptException>(() => DumpTests.Dump(store));
         Assert.NotNull(store.CorruptionError);

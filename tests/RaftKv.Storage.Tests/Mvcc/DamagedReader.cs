@@ -15,20 +15,20 @@ internal sealed class DamagedReader : IDisposable
 
     public DamagedReader(byte[] file, long index)
     {
-        MetaPage meta = new[] { 0, MetaPage.SlotBytes }.Select(offset => MetaPage.TryRead(file.AsSpan(offset), "store.db", offset))
-            .Single(meta => meta?.MetaFields[MvccMetaField.AppliedIndex] == index)!;
+        MetaPage meta = new[] { 0, MetaPage.MetaPageStrideBytes }.Select(offset => MetaPage.TryRead(file.AsSpan(offset), "store.db", offset))
+            .Single(meta => meta?.MetaFields[MvccMetaFieldIndex.AppliedIndex] == index)!;
         var alone = new MetaPage
         {
             PageSizeBytes = meta.PageSizeBytes,
             CheckpointSequence = meta.CheckpointSequence,
             TransactionId = meta.TransactionId,
             PageCount = meta.PageCount,
-            FreeList = PagePointer.None,
+            FreeListHead = PagePointer.None,
             Trees = meta.Trees,
             MetaFields = meta.MetaFields,
         };
-        file.AsSpan(0, 2 * MetaPage.SlotBytes).Clear();
-        alone.Write(file.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.SlotBytes));
+        file.AsSpan(0, 2 * MetaPage.MetaPageStrideBytes).Clear();
+        alone.Write(file.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.MetaPageStrideBytes));
         var disk = new SimulatedDisk(new SplittableRandom(1));
         disk.WriteFile(MvccStore.FileName, file);
         _store = MvccStore.Open(disk.Root, new MvccOptions { CacheBytes = 1 << 20 });

@@ -61,7 +61,7 @@ public class DumpTests
 
         SimulatedDisk rebuilt = NewDisk();
         using (MvccReadTransaction view = store.BeginRead())
-            StoreRebuilder.Begin(view, rebuilt.Root, "copy").Complete();
+            StoreRebuilder.CopyToTemporaryFile(view, rebuilt.Root, "copy").Complete();
 
         byte[] file = rebuilt.ReadFile(MvccStore.FileName);
         Assert.Equal(-1, file.AsSpan().IndexOf("SECRET"u8));
@@ -108,7 +108,7 @@ public class DumpTests
         SimulatedDisk rebuilt = NewDisk();
 
         using (MvccReadTransaction view = store.BeginRead())
-            StoreRebuilder.Begin(view, rebuilt.Root, "copy").Complete();
+            StoreRebuilder.CopyToTemporaryFile(view, rebuilt.Root, "copy").Complete();
 
         Assert.Empty(StoreInspector.Check(rebuilt.Root).Defects);
     }
@@ -189,7 +189,7 @@ public class DumpTests
         using StoreImporter import = new(directory);
         foreach (byte[] piece in dump.Chunk(pieceBytes))
             import.Write(piece);
-        import.Verify().Complete();
+        import.FlushAndVerify().Complete();
     }
 
     internal static void Write(MvccStore store, int commands, Action<MvccWriteTransaction, int> write)
@@ -234,7 +234,8 @@ public class DumpTests
         while (store.CompactStep())
         {
         }
-        Storage.Trees.TreeState state = store.Trees.CurrentState;
-        return (state.Trees[MvccTreeId.History].Count, state.Trees[MvccTreeId.Revisions].Count, state.MetaFields[MvccMetaField.EmbeddedVersionCount]);
+        Storage.Trees.CommittedTreeState state = store.Trees.CurrentState;
+        return (state.Trees[MvccTreeId.History].EntryCount, state.Trees[MvccTreeId.Revisions].EntryCount,
+            state.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount]);
     }
 }

@@ -115,17 +115,17 @@ public class KeyEraserTests(ITestOutputHelper output)
     private static List<string> Entries(MvccStore store, int tree)
     {
         List<string> entries = [];
-        PageReader reader = store.Trees.BeginRead(out TreeState state);
+        PageReader reader = store.Trees.BeginRead(out CommittedTreeState state);
         reader.Pin();
         var cursor = new TreeCursor(reader, state.Trees[tree].Root);
         for (bool any = cursor.SeekFirst(); any; any = cursor.MoveNext())
         {
             ReadOnlySpan<byte> value = cursor.Value;
-            string stored = Convert.ToHexString(cursor.IsOverflow ? value[..^OverflowReference.SizeBytes] : value);
-            entries.Add($"{Convert.ToHexString(cursor.CopyKey())} {cursor.IsOverflow} {stored}");
+            string stored = Convert.ToHexString(cursor.IsValueOverflow ? value[..^OverflowReference.SizeBytes] : value);
+            entries.Add($"{Convert.ToHexString(cursor.CopyKey())} {cursor.IsValueOverflow} {stored}");
         }
         store.Trees.EndRead(reader);
-        Assert.Equal(state.Trees[tree].Count, entries.Count);
+        Assert.Equal(state.Trees[tree].EntryCount, entries.Count);
         return entries;
     }
 }

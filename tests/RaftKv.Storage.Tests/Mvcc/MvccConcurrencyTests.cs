@@ -22,7 +22,7 @@ public class MvccConcurrencyTests
     public void A_view_shows_only_whole_batches_during_writes_evictions_and_checkpoints(bool writesAhead)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
-        var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = CacheBytes, WritesAhead = writesAhead, IdleMilliseconds = 1 };
+        var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = CacheBytes, WritesAhead = writesAhead, IdleBeforeShrinkMilliseconds = 1 };
         using MvccStore store = MvccStore.Open(disk.Root, options);
         int done = 0;
         Exception? failure = null;

@@ -118,7 +118,14 @@ public class MvccShrinkTests
     public void A_background_thread_shrinks_an_idle_store_without_further_calls()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
-        var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 16 << 20, ReserveBytes = 0, WritesAhead = true, IdleMilliseconds = 10 };
+        var options = new MvccOptions
+        {
+            PageSizeBytes = 1024,
+            CacheBytes = 16 << 20,
+            ReserveBytes = 0,
+            WritesAhead = true,
+            IdleBeforeShrinkMilliseconds = 10,
+        };
         using MvccStore store = MvccStore.Open(disk.Root, options);
         for (int rounds = 6; rounds < 9; rounds++)
         {
@@ -147,7 +154,7 @@ public class MvccShrinkTests
     public void Large_values_do_not_move_under_load_and_an_interrupted_round_finishes_when_idle()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
-        var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0, WritesAhead = true, IdleMilliseconds = Timeout.Infinite };
+        var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0, WritesAhead = true, IdleBeforeShrinkMilliseconds = Timeout.Infinite };
         using MvccStore store = MvccStore.Open(disk.Root, options);
         PutLarge(store, keys: 400);
         PutLarge(store, keys: 200);
@@ -208,14 +215,15 @@ public class MvccShrinkTests
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
-        var waiter = new Thread(checks ? () => store.Trees.EndRead(store.Trees.BeginCheck(out _, out _, out _)) : () => store.KeepHeadroom());
+        var waiter = new Thread(
+            checks ? () => store.Trees.EndRead(store.Trees.BeginIntegrityCheckRead(out _, out _, out _)) : () => store.KeepHeadroom());
         TimeSpan timeout = TimeSpan.FromMinutes(1);
         using (store.BeginUnthrottledWrite())
         {
             waiter.Start();
             Assert.True(SpinWait.SpinUntil(() => waiter.ThreadState == ThreadState.WaitSleepJoin, timeout));
         }
-        store.Trees.YieldToWaiter();
+        store.Trees.YieldToWriteLockWaiter();
         bool hasPassed;
         using (store.BeginUnthrottledWrite())
             hasPassed = waiter.Join(timeout);

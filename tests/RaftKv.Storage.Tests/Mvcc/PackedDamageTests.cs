@@ -30,7 +30,9 @@ public class PackedDamageTests
             {
                 transaction.FreeValue(old);
                 byte[] bytes = Convert.FromHexString(block);
-                ValueReference stored = bytes.Length == 0 ? ValueReference.ForFragments(0, 0) : store.Trees.Writer.WriteValue(transaction, bytes);
+                OutOfCellValueReference stored = bytes.Length == 0
+                    ? OutOfCellValueReference.ForFragments(0, 0)
+                    : store.Trees.Writer.WriteOutOfCellValue(transaction, bytes);
                 return stored.WithUncompressedLength(1000);
             });
 
@@ -48,7 +50,7 @@ public class PackedDamageTests
         byte[] value = [.. Enumerable.Range(0, 2000).Select(i => (byte)(i * i % 23 + (i / 300)))];
         var block = new byte[value.Length];
         block = block[..Lz4BlockCodec.Instance.Compress(value, block)];
-        ValueReference reference = ValueReference.ForFragments(0, block.Length).WithUncompressedLength(value.Length);
+        OutOfCellValueReference reference = OutOfCellValueReference.ForFragments(0, block.Length).WithUncompressedLength(value.Length);
         var random = new SplittableRandom(4);
         int refused = 0;
         for (int round = 0; round < 2000; round++)
@@ -72,7 +74,7 @@ public class PackedDamageTests
     public void A_reference_with_an_impossible_length_is_rejected_before_memory_is_allocated_for_it(int storedLength, uint form)
     {
         using (MvccStore forged = Fill())
-            Forge(forged, (_, old) => new ValueReference(old.Location, storedLength, form));
+            Forge(forged, (_, old) => new OutOfCellValueReference(old.Location, storedLength, form));
         using MvccStore store = MvccStore.Open(_disk.Root, new MvccOptions());
         long before = GC.GetAllocatedBytesForCurrentThread();
 
@@ -101,7 +103,7 @@ public class PackedDamageTests
     public void The_check_finds_fragments_that_no_value_refers_to()
     {
         using MvccStore store = Fill();
-        Forge(store, (transaction, _) => store.Trees.Writer.WriteValue(transaction, ValueOf(Victim)));
+        Forge(store, (transaction, _) => store.Trees.Writer.WriteOutOfCellValue(transaction, ValueOf(Victim)));
 
         Assert.Contains("the fragments hold", Assert.Single(store.Check().Defects));
     }
@@ -138,14 +140,14 @@ public class PackedDamageTests
     }
 
     // Replaces the reference to the victim's value.
-    private static void Forge(MvccStore store, Func<TreeTransaction, ValueReference, ValueReference> change)
+    private static void Forge(MvccStore store, Func<TreeTransaction, OutOfCellValueReference, OutOfCellValueReference> change)
     {
         Write(store, batch =>
         {
             batch.Transaction.BeginChange(usesReserve: false);
-            NodePage leaf = store.Trees.Writer.FindLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim));
-            ValueReference forged = change(batch.Transaction, leaf.GetValueReference(Victim));
-            store.Trees.Writer.FindLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim)).SetValueReference(Victim, forged);
+            NodePage leaf = store.Trees.Writer.FindWritableLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim));
+            OutOfCellValueReference forged = change(batch.Transaction, leaf.GetValueReference(Victim));
+            store.Trees.Writer.FindWritableLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim)).SetValueReference(Victim, forged);
             batch.Transaction.EndChange();
         });
         store.Checkpoint();

@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 /// <summary>Builds stores with large values for the tests of format 5.</summary>
 internal static class PackedStores
 {
-    public static MvccStore Open(SimulatedDisk disk, int format = StoreFormat.PackedValues, MvccOptions? options = null)
+    public static MvccStore Open(SimulatedDisk disk, int format = StoreFormatVersion.PackedValues, MvccOptions? options = null)
     {
         MvccStore store = MvccStore.Open(disk.Root, options ?? new MvccOptions());
         Write(store, batch => batch.RaiseFormat(format));
@@ -63,7 +63,7 @@ internal static class PackedStores
         while (store.TidyDue || store.CheckpointDue);
     }
 
-    public static long FragmentCount(MvccStore store) => store.Trees.CurrentState.Trees[MetaPage.FragmentTreeId].Count;
+    public static long FragmentCount(MvccStore store) => store.Trees.CurrentState.Trees[MetaPage.FragmentTreeId].EntryCount;
 
     /// <summary>Checks the store, and that it has exactly the keys from 0 up to a count, with the given values.</summary>
     public static void AssertValues(MvccStore store, int count, Func<int, byte[]> value)

@@ -8,7 +8,7 @@ using static RaftKv.Storage.Tests.Mvcc.PackedStores;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>
-/// Large values in format 5. Source: <see cref="ValueWriter"/>, <see cref="FragmentWriter"/> and <see cref="ValueFormatUpgrader"/>.
+/// Large values in format 5. Source: <see cref="OutOfCellValueWriter"/>, <see cref="ValueFragmentWriter"/> and <see cref="ValueFormatUpgrader"/>.
 /// </summary>
 public class PackedValueTests
 {
@@ -40,8 +40,8 @@ public class PackedValueTests
     }
 
     [Theory]
-    [InlineData(ValueReference.CompressionInputBytesMax, true)]
-    [InlineData(ValueReference.CompressionInputBytesMax + 1, false)]
+    [InlineData(OutOfCellValueReference.CompressionInputBytesMax, true)]
+    [InlineData(OutOfCellValueReference.CompressionInputBytesMax + 1, false)]
     public void Only_values_below_4_MiB_are_compressed(int length, bool isCompressed)
     {
         using MvccStore store = Open(_disk);
@@ -106,7 +106,7 @@ public class PackedValueTests
         {
             Put(source, Enumerable.Range(0, keys), ValueOf);
             using MvccReadTransaction view = source.BeginRead();
-            StoreRebuilder.Begin(view, target.Root, "copy").Complete();
+            StoreRebuilder.CopyToTemporaryFile(view, target.Root, "copy").Complete();
         }
         using MvccStore store = Open(target);
         AssertValues(store, keys, ValueOf);
@@ -168,13 +168,13 @@ public class PackedValueTests
         byte[] ValueOf(int number) => Value(number, 1000, isCompressible: number % 2 == 0);
         long before;
         uint hash;
-        using (MvccStore old = Open(_disk, StoreFormat.BufferedVersions))
+        using (MvccStore old = Open(_disk, StoreFormatVersion.BufferedVersions))
         {
             Put(old, Enumerable.Range(0, 2 * keys).Select(number => number % keys), ValueOf);
             Write(old, batch => batch.PutBlob("blob"u8, ValueOf(0)));
             Assert.False(old.ConvertValuesStep());
             (before, hash) = (old.UsedBytes, HashOf(old));
-            Write(old, batch => batch.RaiseFormat(StoreFormat.PackedValues));
+            Write(old, batch => batch.RaiseFormat(StoreFormatVersion.PackedValues));
             Assert.True(old.ConvertValuesStep());
             old.Checkpoint();
         }
@@ -184,7 +184,7 @@ public class PackedValueTests
 
         AssertValues(store, keys, ValueOf);
         Assert.Equal(hash, HashOf(store));
-        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPagesField]);
+        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex]);
         Assert.InRange(store.FileBytes, 0, before / 3);
         using MvccReadTransaction view = store.BeginRead();
         Assert.Equal(ValueOf(0), view.GetBlob("blob"u8));
@@ -194,14 +194,14 @@ public class PackedValueTests
     public void A_conversion_also_finds_the_values_that_are_replaced_while_it_runs()
     {
         const int keys = 100;
-        using MvccStore store = Open(_disk, StoreFormat.BufferedVersions);
+        using MvccStore store = Open(_disk, StoreFormatVersion.BufferedVersions);
         Put(store, Enumerable.Range(0, keys), number => Value(number, 1000));
-        Write(store, batch => batch.RaiseFormat(StoreFormat.PackedValues));
+        Write(store, batch => batch.RaiseFormat(StoreFormatVersion.PackedValues));
 
         for (int step = 1; store.ConvertValuesStep(2); step++)
             Put(store, [Math.Max(0, keys - step)], _ => []);
 
-        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPagesField]);
+        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex]);
         Assert.Empty(store.Check().Defects);
     }
 

@@ -26,7 +26,7 @@ public class PutBufferTests
                 buffer.Add(key, [(byte)i], i, i, i);
             }
             int[] expected = [.. Enumerable.Range(0, count).OrderBy(i => Convert.ToHexString(keys[i]), StringComparer.Ordinal).ThenBy(i => i)];
-            Assert.Equal(expected, buffer.Sort().ToArray().Select(location => location.Index));
+            Assert.Equal(expected, buffer.SortByKey().ToArray().Select(location => location.Index));
             for (int i = 0; i < count; i++)
             {
                 Assert.Equal(keys[i], buffer.Key(buffer[i]).ToArray());
@@ -41,7 +41,7 @@ public class PutBufferTests
     public void The_buffer_accepts_only_a_few_megabytes_of_puts()
     {
         var buffer = new PutBuffer();
-        Assert.False(PutBuffer.CanBuffer(1, 1 << 20));
+        Assert.False(PutBuffer.IsSmallEnoughToBuffer(1, 1 << 20));
         Assert.False(buffer.HasRoom(1, 1 << 20));
         var value = new byte[60_000];
         int added = 0;
@@ -50,7 +50,7 @@ public class PutBufferTests
         Assert.InRange((long)added * value.Length, 1L << 20, 16L << 20);
         buffer.Clear();
         Assert.True(buffer.HasRoom(1, value.Length));
-        Assert.Equal(0, buffer.Sort().Length);
+        Assert.Equal(0, buffer.SortByKey().Length);
     }
 
     [Fact]
@@ -60,16 +60,16 @@ public class PutBufferTests
         foreach (string key in (string[])["b/long/name/2", "a/long/name/3", "b/long/name/1", "a/long/name/1", "b/long/name/2", "a/long/name/2"])
             buffer.Add(Encoding.ASCII.GetBytes(key), [], 0, 0, 0);
 
-        Assert.Equal([3, 5, 1, 2, 0, 4], buffer.Sort().ToArray().Select(location => location.Index));
+        Assert.Equal([3, 5, 1, 2, 0, 4], buffer.SortByKey().ToArray().Select(location => location.Index));
     }
 
     [Fact]
     public void The_buffer_of_a_large_batch_is_reused_only_by_large_batches()
     {
-        var memory = new BatchBuffer();
+        var memory = new GrowableBatchBuffer();
         memory.Reserve(0, 3 << 20);
         byte[] large = memory.Bytes;
-        memory.Release();
+        memory.ResetToSmallBuffer();
 
         memory.Reserve(0, 100).Fill(7);
         Assert.NotSame(large, memory.Bytes);

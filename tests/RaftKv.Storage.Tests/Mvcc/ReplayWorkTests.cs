@@ -41,11 +41,11 @@ public class ReplayWorkTests(ITestOutputHelper output)
                 sinceDurable.Add([.. Enumerable.Range(0, PutsPerBatch).Select(_ => random.Next(keys))]);
                 Put(store, format, sinceDurable[^1]);
             }
-            expected = store.Trees.PendingReplayCost.Pages;
+            expected = store.Trees.PendingReplayCost.PagesToReread;
         }
         disk.Kill();
         // With memory for all pages, so that none is read twice.
-        var ample = new MvccOptions { CacheBytes = 256 << 20, SettledBytesMax = options.DirtyBytesMax };
+        var ample = new MvccOptions { CacheBytes = 256 << 20, SettledBytesMax = options.CheckpointDirtyBytesThreshold };
         using MvccStore reopened = MvccStore.Open(disk.Root, ample);
         long before = disk.Reads;
         foreach (int[] numbers in sinceDurable)

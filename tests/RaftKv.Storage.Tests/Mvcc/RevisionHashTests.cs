@@ -85,7 +85,7 @@ public class RevisionHashTests
                 foreach (int at in order)
                     sums.Add((at / 3, at % 3), records[at].Length, Crc32C.Compute(records[at]));
             }
-            while (sums.Append(ref sum));
+            while (sums.AppendPassToChecksum(ref sum));
             Assert.Equal(expected, sum);
         }
     }

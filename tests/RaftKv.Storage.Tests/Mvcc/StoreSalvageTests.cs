@@ -200,14 +200,14 @@ public class StoreSalvageTests(ITestOutputHelper output)
     private static byte[] UserKey(byte[] historyKey)
     {
         var key = new byte[historyKey.Length];
-        return key[..HistoryKeyCodec.ReadKey(historyKey, key)];
+        return key[..HistoryKeyCodec.ReadUserKey(historyKey, key)];
     }
 
     private static List<byte[]> HistoryKeys(SimulatedDisk disk, List<StoreSalvageLoss> losses)
     {
         using IStorageFile file = disk.Root.Open(Name);
         var keys = new List<byte[]>();
-        TreeRoot[] trees = StoreFile.ReadMeta(file).Trees;
+        TreeRoot[] trees = StoreFileMetaPages.ReadNewestValidMeta(file).Trees;
         new SalvageTreeWalker(new PageFile(file, PageBytes), losses, trees[MetaPage.FragmentTreeId].Root).Walk(
             StoreSalvagePart.History, trees[MvccTreeId.History], (key, _, _) => keys.Add(key.ToArray()));
         return keys;
@@ -246,12 +246,12 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
         Assert.Equal(expected, hash);
         // The copy has no waiting versions.
-        Assert.Equal(source.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count),
-            store.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count));
-        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.BufferedKeys].Count);
+        Assert.Equal(source.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.EntryCount),
+            store.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.EntryCount));
+        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.BufferedKeys].EntryCount);
         // The count of overflow pages may differ, because the new file has different leaf boundaries and separators. Its values are packed.
-        long[] marks = source.Trees.CurrentState.MetaFields[..MetaPage.OverflowPagesField];
-        marks[MetaPage.HasUnpackedValuesField] = 0;
+        long[] marks = source.Trees.CurrentState.MetaFields[..MetaPage.OverflowPageCountFieldIndex];
+        marks[MetaPage.HasUnpackedValuesFieldIndex] = 0;
         Assert.Equal(marks, store.Trees.CurrentState.MetaFields.SkipLast(1));
     }
 
@@ -300,7 +300,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         }
         store.Checkpoint();
         Assert.Empty(store.Check().Defects);
-        Assert.Equal([1L, 0, 1, 1], store.Trees.CurrentState.Trees.Take(4).Select(tree => tree.Count));
+        Assert.Equal([1L, 0, 1, 1], store.Trees.CurrentState.Trees.Take(4).Select(tree => tree.EntryCount));
     }
 
     private static bool IsIn(StoreSalvageLoss loss, ReadOnlySpan<byte> key)

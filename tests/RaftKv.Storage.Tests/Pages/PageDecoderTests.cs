@@ -42,7 +42,7 @@ public unsafe class PageDecoderTests
     {
         var meta = new MetaPage
         {
-            PageSizeBytes = PageBytes, CheckpointSequence = 4, TransactionId = 9, PageCount = 100, FreeList = new PagePointer(7, 8),
+            PageSizeBytes = PageBytes, CheckpointSequence = 4, TransactionId = 9, PageCount = 100, FreeListHead = new PagePointer(7, 8),
             Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
         };
         var bytes = new byte[MetaPage.SizeBytes];
@@ -62,12 +62,13 @@ public unsafe class PageDecoderTests
         var bytes = new byte[MetaPage.SizeBytes];
         new MetaPage
         {
-            PageSizeBytes = PageBytes, CheckpointSequence = 1, TransactionId = 0, PageCount = 8, FreeList = PagePointer.None,
+            PageSizeBytes = PageBytes, CheckpointSequence = 1, TransactionId = 0, PageCount = 8, FreeListHead = PagePointer.None,
             Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
         }.Write(bytes);
-        bytes[8] = MetaPage.VersionMax + 1;
+        bytes[8] = MetaPage.FormatVersionMax + 1;
         BitConverter.TryWriteBytes(bytes.AsSpan(MetaPage.SizeBytes - 4), PageChecksum.Compute(bytes.AsSpan(0, MetaPage.SizeBytes - 4)));
-        Assert.Contains($"version {MetaPage.VersionMax + 1}", Assert.Throws<StorageCorruptException>(() => MetaPage.TryRead(bytes, "f", 0)).Message,
+        Assert.Contains(
+            $"version {MetaPage.FormatVersionMax + 1}", Assert.Throws<StorageCorruptException>(() => MetaPage.TryRead(bytes, "f", 0)).Message,
             StringComparison.Ordinal);
     }
 
@@ -85,7 +86,7 @@ public unsafe class PageDecoderTests
             }
             byte[] bytes = FreeListCodec.Encode(free);
             PageBitmap decoded = FreeListCodec.TryDecode(bytes, free.PageCount)!;
-            Assert.Equal(free.Count, decoded.Count);
+            Assert.Equal(free.SetBitCount, decoded.SetBitCount);
             for (uint page = 0; page < free.PageCount; page++)
                 Assert.Equal(free[page], decoded[page]);
             random.NextBytes(bytes);
@@ -117,7 +118,7 @@ public unsafe class PageDecoderTests
 
     private static void ReadAll(NodePage page, PageFile file)
     {
-        for (int i = 0; i < page.Count; i++)
+        for (int i = 0; i < page.CellCount; i++)
         {
             if (page.IsLeaf)
                 Assert.True(page.Value(i).Length <= PageBytes);
@@ -127,7 +128,7 @@ public unsafe class PageDecoderTests
             }
             catch (StorageCorruptException)
             {
-                Assert.Contains(Enumerable.Range(0, page.Count), page.IsLongKey);
+                Assert.Contains(Enumerable.Range(0, page.CellCount), page.IsLongKey);
             }
         }
         page.LowerBound([9, 3], file, out _);

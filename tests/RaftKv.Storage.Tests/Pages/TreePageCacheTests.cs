@@ -49,34 +49,34 @@ public sealed unsafe class TreePageCacheTests : IDisposable
     [Fact]
     public void A_page_is_unloaded_once_it_is_written_and_its_frame_is_reused_first()
     {
-        byte* frame = _cache.Create(Child, _writer);
+        byte* frame = _cache.CreateDirtyPage(Child, _writer);
         NewLeaf(frame);
-        _cache.Unload([Child]);
+        _cache.EvictUnreachablePages([Child]);
         Assert.True(_cache.Find(Child) == frame);
 
-        _cache.Checksums.MarkWritten(Child, 1);
-        _cache.Unload([Child]);
+        _cache.PendingChecksums.MarkWritten(Child, 1);
+        _cache.EvictUnreachablePages([Child]);
         Assert.True(_cache.Find(Child) == null);
-        Assert.True(_cache.Create(Branch, _writer) == frame);
+        Assert.True(_cache.CreateDirtyPage(Branch, _writer) == frame);
     }
 
     [Fact]
     public void A_spilled_branch_keeps_its_frame_and_is_sealed_before_its_child_checksums_are_discarded()
     {
-        NewLeaf(_cache.Create(Child, _writer));
-        _cache.Checksums.MarkWritten(Child, 7);
+        NewLeaf(_cache.CreateDirtyPage(Child, _writer));
+        _cache.PendingChecksums.MarkWritten(Child, 7);
         uint leaf = 0;
-        while (_cache.Checksums.Prune(ref leaf, 1, mayDiscard: true, []))
+        while (_cache.PendingChecksums.PruneUnneededChecksums(ref leaf, 1, mayDiscard: true, []))
         {
         }
-        var branch = new NodePage(_cache.Create(Branch, _writer));
+        var branch = new NodePage(_cache.CreateDirtyPage(Branch, _writer));
         branch.Clear(Branch, PageKind.Branch, 1, 1, PageSizeBytes);
         branch.Insert(0, default, isLongKey: false, NodePage.BranchCellHeaderBytes);
         branch.SetChild(0, new PagePointer(Child, 0));
-        _cache.Checksums.MarkSpilled(Branch, 9);
+        _cache.PendingChecksums.MarkSpilled(Branch, 9);
 
-        _cache.Unload([Branch]);
-        _cache.Checksums.FillChildChecksums([Branch]);
+        _cache.EvictUnreachablePages([Branch]);
+        _cache.PendingChecksums.FillChildChecksums([Branch]);
         Assert.True(_cache.Find(Branch) == branch.Start);
         Assert.Equal(new PagePointer(Child, 7), branch.Child(0));
     }
@@ -92,10 +92,10 @@ public sealed unsafe class TreePageCacheTests : IDisposable
 
     private static uint FirstLeaf(BTreeStore store)
     {
-        PageReader reader = store.Trees.BeginRead(out TreeState state);
+        PageReader reader = store.Trees.BeginRead(out CommittedTreeState state);
         reader.Pin();
         NodePage root = reader.Get(state.Trees[BTreeStore.TreeId].Root);
-        uint leaf = root.Child(0).Page;
+        uint leaf = root.Child(0).PageNumber;
         store.Trees.EndRead(reader);
         return leaf;
     }

@@ -29,7 +29,7 @@ public class MemoryBudgetTests
         {
             Change(store, random);
             Read(store, random, 200);
-            if (store.Trees.Cache.DirtyPages.Bytes > BudgetBytes / 2)
+            if (store.Trees.Cache.DirtyPages.DirtyBytes > BudgetBytes / 2)
                 store.Checkpoint();
             AssertWithin(store);
         }
@@ -197,14 +197,14 @@ public class MemoryBudgetTests
     // Leaves of the tree, one after another, within the reader's access.
     private static void ReadPages(BTreeStore store, PageReader reader, int count, int from = 0)
     {
-        TreeState state = store.Trees.CurrentState;
+        CommittedTreeState state = store.Trees.CurrentState;
         NodePage branch = reader.Get(state.Trees[BTreeStore.TreeId].Root);
         int left = count;
-        for (int i = 0, seen = 0; i < branch.Count && left > 0; i++)
+        for (int i = 0, seen = 0; i < branch.CellCount && left > 0; i++)
         {
             NodePage lower = reader.Get(branch.Child(i));
             Assert.Equal(1, lower.Level);
-            for (int j = 0; j < lower.Count && left > 0; j++)
+            for (int j = 0; j < lower.CellCount && left > 0; j++)
             {
                 if (seen++ < from)
                     continue;

@@ -47,11 +47,11 @@ public class ScarceMemoryTests
         store.FreeList.TakePage();
         while (!store.Cache.DirtyPages.IsOverLimit)
             MakePage(transaction);
-        store.FreeList.Return(first);
+        store.FreeList.ReturnUnpublishedPage(first);
         disk.Faults = operation =>
         {
             if (operation.Kind == DiskOperationKind.Write)
-                store.Cache.Unload([first]);    // as if the frame were evicted
+                store.Cache.EvictUnreachablePages([first]);    // as if the frame were evicted
             return DiskFault.None;
         };
         transaction.BeginChange(usesReserve: false);
@@ -96,7 +96,7 @@ public class ScarceMemoryTests
     }
 
     private static void MakePage(TreeTransaction transaction)
-        => transaction.NewPage(out PagePointer page).Clear(page.Page, PageKind.Leaf, 0, transaction.Id, PageBytes);
+        => transaction.NewPage(out PagePointer page).Clear(page.PageNumber, PageKind.Leaf, 0, transaction.Id, PageBytes);
 
     private static void Fill(BTreeStore store)
     {

@@ -35,7 +35,7 @@ public sealed class BusySegmentTests
     {
         int attempts = 0;
 
-        RetryingFileOperations.Retry(() => _ = ++attempts < 3 ? throw SharingViolation : 0, Timeout.InfiniteTimeSpan);
+        RetryingFileOperations.RetryWhileFileInUse(() => _ = ++attempts < 3 ? throw SharingViolation : 0, Timeout.InfiniteTimeSpan);
 
         Assert.Equal(3, attempts);
     }
@@ -45,7 +45,7 @@ public sealed class BusySegmentTests
     {
         IOException error = SharingViolation;
 
-        Assert.Same(error, Assert.Throws<IOException>(() => RetryingFileOperations.Retry(() => throw error, TimeSpan.Zero)));
+        Assert.Same(error, Assert.Throws<IOException>(() => RetryingFileOperations.RetryWhileFileInUse(() => throw error, TimeSpan.Zero)));
     }
 
     [Fact]
@@ -53,7 +53,8 @@ public sealed class BusySegmentTests
     {
         int attempts = 0;
 
-        Assert.Throws<FileNotFoundException>(() => RetryingFileOperations.Retry(() => throw new FileNotFoundException($"{++attempts}")));
+        Assert.Throws<FileNotFoundException>(
+            () => RetryingFileOperations.RetryWhileFileInUse(() => throw new FileNotFoundException($"{++attempts}")));
 
         Assert.Equal(1, attempts);
     }

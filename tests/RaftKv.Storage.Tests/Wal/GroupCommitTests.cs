@@ -15,7 +15,7 @@ public sealed class GroupCommitTests
         RecoveredLog recovered = LogOpener.Open(disk.Root, WalWorld.Options);
         List<WalAppendRequest> requests = [Request(2), Request(9), Request(3)];
 
-        using (LogWriter writer = new(new LogState(recovered), recovered, WalWorld.Options))
+        using (WalGroupCommitWriter writer = new(new DurableWalState(recovered), recovered, WalWorld.Options))
             writer.Commit(requests);
 
         Assert.Equal([false, true, false], requests.Select(request => request.ValidationError is not null));
@@ -38,9 +38,9 @@ public sealed class GroupCommitTests
 
             written += requests.Count;
         });
-        callers = [.. Enumerable.Range(2, 3).Select(index => new Thread(() => queue.Submit(Request(index))) { IsBackground = true })];
+        callers = [.. Enumerable.Range(2, 3).Select(index => new Thread(() => queue.SubmitAndWait(Request(index))) { IsBackground = true })];
 
-        queue.Submit(Request(1));
+        queue.SubmitAndWait(Request(1));
 
         Assert.All(callers, caller => Assert.True(caller.Join(timeout)));
         Assert.Equal(4, written);

@@ -34,7 +34,7 @@ public sealed class LeftoverTests
         bool lie = false;
         disk.Faults = operation => lie && operation.Kind == DiskOperationKind.Write ? DiskFault.FailAfter : DiskFault.None;
         RecoveredLog recovered = LogOpener.Open(disk.Root, WalWorld.Options);
-        LogWriter writer = new(new LogState(recovered), recovered, WalWorld.Options);
+        WalGroupCommitWriter writer = new(new DurableWalState(recovered), recovered, WalWorld.Options);
         writer.Commit([Request(WalWorld.With(batch => batch.SetState(1, "s"u8)))]);
         lie = true;
         WalAppendRequest[] failed = [Request(Large(1)), Request(Large(2))];
@@ -52,7 +52,7 @@ public sealed class LeftoverTests
     private static void WriteTogether(SimulatedDisk disk, params WalBatch[] batches)
     {
         RecoveredLog recovered = LogOpener.Open(disk.Root, WalWorld.Options);
-        LogWriter writer = new(new LogState(recovered), recovered, WalWorld.Options);
+        WalGroupCommitWriter writer = new(new DurableWalState(recovered), recovered, WalWorld.Options);
         writer.Commit([.. batches.Select(Request)]);
         recovered.Segments.ForEach(segment => segment.Dispose());
     }

@@ -15,7 +15,7 @@ public class RecordSearchTests
     public void A_record_is_found_at_any_offset(int filling)
     {
         var random = new SplittableRandom(1);
-        for (int at = 0; at <= 1024 - RecordHeader.SizeBytes; at += RecordHeader.AlignmentBytes)
+        for (int at = 0; at <= 1024 - WalRecordHeader.SizeBytes; at += WalRecordHeader.AlignmentBytes)
         {
             var bytes = new byte[1024 + random.Next(8)];
             Fill(bytes, filling, random);
@@ -30,9 +30,9 @@ public class RecordSearchTests
         var random = new SplittableRandom(2);
         for (int length = 0; length < 300; length++)
         {
-            int found = RecordHeader.FindPossibleHeader(new byte[length]);
-            Assert.InRange(found, Math.Max(0, length - RecordHeader.SizeBytes + 1), Math.Max(0, length));
-            Assert.Equal(0, found % RecordHeader.AlignmentBytes);
+            int found = WalRecordHeader.FindPossibleHeader(new byte[length]);
+            Assert.InRange(found, Math.Max(0, length - WalRecordHeader.SizeBytes + 1), Math.Max(0, length));
+            Assert.Equal(0, found % WalRecordHeader.AlignmentBytes);
             var noise = new byte[length];
             Fill(noise, 1, random);
             Assert.Equal(-1, Search(noise));
@@ -41,10 +41,11 @@ public class RecordSearchTests
 
     private static int Search(ReadOnlySpan<byte> bytes)
     {
-        for (int at = 0; at + RecordHeader.SizeBytes <= bytes.Length; at += RecordHeader.AlignmentBytes)
+        for (int at = 0; at + WalRecordHeader.SizeBytes <= bytes.Length; at += WalRecordHeader.AlignmentBytes)
         {
-            at += RecordHeader.FindPossibleHeader(bytes[at..]);
-            if (at + RecordHeader.SizeBytes <= bytes.Length && RecordHeader.TryRead(bytes[at..], Seed, SegmentHeader.HeaderAreaBytes + at, out _))
+            at += WalRecordHeader.FindPossibleHeader(bytes[at..]);
+            if (at + WalRecordHeader.SizeBytes <= bytes.Length
+                && WalRecordHeader.TryRead(bytes[at..], Seed, WalSegmentHeader.HeaderAreaBytes + at, out _))
                 return at;
         }
 
@@ -59,17 +60,17 @@ public class RecordSearchTests
 
     private static void WriteHeader(Span<byte> header, int at, SplittableRandom random)
     {
-        var written = new RecordHeader
+        var written = new WalRecordHeader
         {
             PayloadLength = random.Next(1 << 20),
-            Type = (RecordType)(1 + random.Next((int)RecordType.Repair)),
-            Flags = (RecordFlags)random.Next(4),
+            Type = (WalRecordType)(1 + random.Next((int)WalRecordType.Repair)),
+            Flags = (WalRecordFlags)random.Next(4),
             Kind = (byte)random.Next(256),
             GroupId = random.Next(1000),
             Index = random.Next(1 << 20),
             Tag = random.Next(1000),
         };
-        written.Write(header);
-        RecordHeader.WriteChecksum(header, Seed, SegmentHeader.HeaderAreaBytes + at);
+        written.WriteWithoutChecksum(header);
+        WalRecordHeader.WriteChecksum(header, Seed, WalSegmentHeader.HeaderAreaBytes + at);
     }
 }

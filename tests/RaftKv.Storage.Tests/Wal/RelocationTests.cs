@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Source: <see cref="SegmentLog.RelocateEntries"/>.</summary>
+/// <summary>Source: <see cref="SegmentFileLogBackend.RelocateEntries"/>.</summary>
 public sealed class RelocationTests
 {
     private static readonly WalOptions Options = new() { SegmentBytes = 64 << 10, PreparesAhead = false, SpareSegmentsMax = 0, Identity = 1 };

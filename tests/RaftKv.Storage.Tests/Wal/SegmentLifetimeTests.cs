@@ -18,7 +18,7 @@ public sealed class SegmentLifetimeTests
         Assert.False(log.TryFinishErasure());
         log.Release(1, 80);
         Assert.True(log.TryFinishErasure());
-        Assert.Equal([SegmentHeader.FileName(3)], _disk.Files());
+        Assert.Equal([WalSegmentHeader.FileName(3)], _disk.Files());
         WalWorld.Fill(log, 80);
         Assert.Equal(80, WalWorld.ReadAll(log, 1).Count);
     }
@@ -85,7 +85,7 @@ public sealed class SegmentLifetimeTests
         using (SegmentPreallocator next = new(new SegmentFileManager(_disk.Root, WalWorld.Options), identity: 1))
         {
             next.BeginPrepare(1, isInline: false);
-            next.Take(1, 0).Dispose();
+            next.TakeOrCreateSegment(1, 0).Dispose();
             next.BeginPrepare(2, isInline: false);
         }
 

@@ -12,10 +12,10 @@ public sealed class SegmentReadingTests
     public void Damage_is_reported_identically_with_and_without_background_reading()
     {
         SimulatedDisk disk = WriteThreeSegments();
-        disk.Corrupt(SegmentHeader.FileName(2), WalWorld.SegmentBytes / 2);
+        disk.Corrupt(WalSegmentHeader.FileName(2), WalWorld.SegmentBytes / 2);
         StorageCorruptException without = Assert.Throws<StorageCorruptException>(() => WalWorld.Open(disk));
         StorageCorruptException beside = Assert.Throws<StorageCorruptException>(() => WriteAheadLog.Open(disk.Root, Beside));
-        Assert.Equal(SegmentHeader.FileName(2), beside.File);
+        Assert.Equal(WalSegmentHeader.FileName(2), beside.File);
         Assert.Equal((without.Offset, without.Message), (beside.Offset, beside.Message));
     }
 
@@ -23,11 +23,11 @@ public sealed class SegmentReadingTests
     public void An_error_in_a_background_segment_read_is_thrown_by_Open()
     {
         SimulatedDisk disk = WriteThreeSegments();
-        string second = SegmentHeader.FileName(2);
+        string second = WalSegmentHeader.FileName(2);
         Thread? reader = null;
         disk.Faults = operation =>
         {
-            if (operation.Kind != DiskOperationKind.Read || operation.Path != second || operation.Offset < SegmentHeader.HeaderAreaBytes)
+            if (operation.Kind != DiskOperationKind.Read || operation.Path != second || operation.Offset < WalSegmentHeader.HeaderAreaBytes)
                 return DiskFault.None;
             reader = Thread.CurrentThread;
             throw new InvalidOperationException("the segment cannot be read");
@@ -46,7 +46,7 @@ public sealed class SegmentReadingTests
     public void A_file_that_cannot_be_opened_leaves_none_of_the_others_open()
     {
         SimulatedDisk disk = WriteThreeSegments();
-        disk.Faults = operation => operation.Path == SegmentHeader.FileName(2)
+        disk.Faults = operation => operation.Path == WalSegmentHeader.FileName(2)
             ? throw new StorageFailedException("the segment cannot be opened")
             : DiskFault.None;
         Assert.Throws<StorageFailedException>(() => WriteAheadLog.Open(disk.Root, Beside));
@@ -60,7 +60,7 @@ public sealed class SegmentReadingTests
         SimulatedDisk disk = WalWorld.Disk();
         using WriteAheadLog log = WalWorld.Open(disk);
         string payload = new('x', 2000);
-        for (int index = 1; !disk.Files().Contains(SegmentHeader.FileName(3)); index++)
+        for (int index = 1; !disk.Files().Contains(WalSegmentHeader.FileName(3)); index++)
             log.Append(WalWorld.Entry(1, index, index, payload));
         return disk;
     }

@@ -13,18 +13,18 @@ public sealed class SegmentRecoveryTests
     {
         Write(_disk, log => WalWorld.Fill(log, 150));
         long[] held = [.. Records(2, "Entry").Select(record => record.Index)];
-        Zero(2, 0, SegmentHeader.HeaderAreaBytes);
+        Zero(2, 0, WalSegmentHeader.HeaderAreaBytes);
         using WriteAheadLog log = OpenDamaged();
         Assert.Equal(new WalLoss(1, held[0], held[^1], false), Assert.Single(Assert.Single(log.Recovery.Damage).Lost));
         WalWorld.Fill(log, 60);
-        Assert.Contains(SegmentHeader.FileName(2), _disk.Files());
+        Assert.Contains(WalSegmentHeader.FileName(2), _disk.Files());
     }
 
     [Fact]
     public void A_first_segment_with_records_but_no_header_is_not_mistaken_for_a_new_log()
     {
         Write(_disk, log => WalWorld.Fill(log, 10));
-        Zero(1, 0, 2 * SegmentHeader.HeaderAreaBytes);
+        Zero(1, 0, 2 * WalSegmentHeader.HeaderAreaBytes);
         Assert.Throws<StorageCorruptException>(OpenDamaged);
     }
 
@@ -34,15 +34,15 @@ public sealed class SegmentRecoveryTests
         SimulatedDisk other = WalWorld.Disk();
         Write(_disk, log => WalWorld.Fill(log, 80));
         Write(other, log => WalWorld.Fill(log, 80, tag: 8));
-        _disk.WriteFile(SegmentHeader.FileName(1), other.ReadFile(SegmentHeader.FileName(1)));
-        Assert.Equal(SegmentHeader.FileName(2), Assert.Single(WalInspector.Verify(_disk.Root).Damage).File);
+        _disk.WriteFile(WalSegmentHeader.FileName(1), other.ReadFile(WalSegmentHeader.FileName(1)));
+        Assert.Equal(WalSegmentHeader.FileName(2), Assert.Single(WalInspector.Verify(_disk.Root).Damage).File);
     }
 
     [Fact]
     public void Damage_at_the_start_of_the_oldest_segment_does_not_report_released_entries_as_lost()
     {
         WriteAndRelease(through: 70);
-        Zero(2, SegmentHeader.HeaderAreaBytes, 8);
+        Zero(2, WalSegmentHeader.HeaderAreaBytes, 8);
         using WriteAheadLog log = OpenDamaged();
         Assert.Empty(Assert.Single(log.Recovery.Damage).Lost);
     }
@@ -62,8 +62,8 @@ public sealed class SegmentRecoveryTests
         WriteAndRelease(through: 70);
         List<WalProgress> reports = [];
         using LogRecoveryReader examiner = new(_disk.Root, readsAhead: false);
-        examiner.Read(reports.Add);
-        Assert.Equal([new(SegmentHeader.FileName(2), 0, 2), new(SegmentHeader.FileName(3), 1, 2)], reports);
+        examiner.ReadAndReplaySegments(reports.Add);
+        Assert.Equal([new(WalSegmentHeader.FileName(2), 0, 2), new(WalSegmentHeader.FileName(3), 1, 2)], reports);
     }
 
     [Fact]
@@ -76,12 +76,12 @@ public sealed class SegmentRecoveryTests
             _disk.Kill();
         });
         WalRecordInfo[] entries = Records(1, "Entry");
-        Zero(1, entries[1].Offset, RecordHeader.SizeBytes);
-        Zero(1, entries[2].Offset + RecordHeader.SizeBytes, 1);
+        Zero(1, entries[1].Offset, WalRecordHeader.SizeBytes);
+        Zero(1, entries[2].Offset + WalRecordHeader.SizeBytes, 1);
         using WriteAheadLog log = WalWorld.Open(_disk);
         Assert.NotNull(log.Recovery.TornTail);
-        Assert.False(_disk.ReadFile(SegmentHeader.FileName(1)).AsSpan((int)entries[1].Offset).ContainsAnyExcept((byte)0));
-        Assert.Equal((1, WalWorld.SegmentBytes), (log.LastIndex(1), _disk.ReadFile(SegmentHeader.FileName(1)).Length));
+        Assert.False(_disk.ReadFile(WalSegmentHeader.FileName(1)).AsSpan((int)entries[1].Offset).ContainsAnyExcept((byte)0));
+        Assert.Equal((1, WalWorld.SegmentBytes), (log.LastIndex(1), _disk.ReadFile(WalSegmentHeader.FileName(1)).Length));
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class SegmentRecoveryTests
     [Theory]
     [InlineData("0000000000000000000.wal")]
     [InlineData("1.wal")]
-    public void A_file_whose_name_only_resembles_a_segment_is_ignored(string name) => Assert.False(SegmentHeader.TryParseFileName(name, out _));
+    public void A_file_whose_name_only_resembles_a_segment_is_ignored(string name) => Assert.False(WalSegmentHeader.TryParseFileName(name, out _));
 
     [Fact]
     public void A_repair_of_an_entry_in_a_released_segment_is_ignored()
@@ -120,7 +120,7 @@ public sealed class SegmentRecoveryTests
             log.Append(WalWorld.Entry(2, 1, 7, "only in the second segment"));
             WalWorld.Fill(log, 60);
         });
-        _disk.Root.Delete(SegmentHeader.FileName(2));
+        _disk.Root.Delete(WalSegmentHeader.FileName(2));
         Zero(3, Records(3, "GroupStart")[1].Offset, 8);
         using WriteAheadLog log = OpenDamaged();
         Assert.Equal([false, false], log.Recovery.Damage.Select(damage => damage.LossIsKnown));
@@ -158,12 +158,12 @@ public sealed class SegmentRecoveryTests
         WriteAheadLog.Open(_disk.Root, new WalOptions { SegmentBytes = WalWorld.SegmentBytes, KeepWhatFollowsDamage = true, PreparesAhead = false });
 
     private WalRecordInfo[] Records(long segment, string type) =>
-        [.. WalInspector.Records(_disk.Root, SegmentHeader.FileName(segment)).Where(record => record.Type == type)];
+        [.. WalInspector.Records(_disk.Root, WalSegmentHeader.FileName(segment)).Where(record => record.Type == type)];
 
     private void Zero(long segment, long offset, int bytes)
     {
-        byte[] content = _disk.ReadFile(SegmentHeader.FileName(segment));
+        byte[] content = _disk.ReadFile(WalSegmentHeader.FileName(segment));
         content.AsSpan((int)offset, bytes).Clear();
-        _disk.WriteFile(SegmentHeader.FileName(segment), content);
+        _disk.WriteFile(WalSegmentHeader.FileName(segment), content);
     }
 }

@@ -111,12 +111,12 @@ public sealed class WalCorruptionTests
     {
         (SimulatedDisk disk, string file, int _) = WriteLog(close: true);
         byte[] content = disk.ReadFile(file);
-        Assert.True(SegmentHeader.TryRead(content, out SegmentHeader segment, out int _));
+        Assert.True(WalSegmentHeader.TryRead(content, out WalSegmentHeader segment, out int _));
         WalRecordInfo second = WalInspector.Records(disk.Root, file).First(record => record.Index == 2);
         Span<byte> record = content.AsSpan((int)second.Offset);
-        RecordHeader header = RecordHeader.Read(record);
-        (header with { PreviousChecksum = header.PreviousChecksum ^ 1 }).Write(record);
-        RecordHeader.WriteChecksum(record, segment.ChecksumSeed, second.Offset);
+        WalRecordHeader header = WalRecordHeader.ReadUnchecked(record);
+        (header with { PreviousHeaderChecksum = header.PreviousHeaderChecksum ^ 1 }).WriteWithoutChecksum(record);
+        WalRecordHeader.WriteChecksum(record, segment.ChecksumSeed, second.Offset);
         disk.WriteFile(file, content);
         StorageCorruptException error = Assert.Throws<StorageCorruptException>(() => WalWorld.Open(disk));
         Assert.Equal((file, second.Offset), (error.File, error.Offset));
@@ -163,14 +163,14 @@ public sealed class WalCorruptionTests
     public void Random_bytes_are_never_a_record_header()
     {
         SplittableRandom random = new(11);
-        byte[] bytes = new byte[RecordHeader.SizeBytes];
+        byte[] bytes = new byte[WalRecordHeader.SizeBytes];
         for (int i = 0; i < Seeds.QuickRounds(200_000); i++)
         {
             random.NextBytes(bytes);
             bytes[16] = (byte)(1 + random.Next(9));
             bytes[17] = (byte)random.Next(4);
             bytes[19] = 0;
-            Assert.False(RecordHeader.TryRead(bytes, 5, 8192, out _));
+            Assert.False(WalRecordHeader.TryRead(bytes, 5, 8192, out _));
         }
     }
 

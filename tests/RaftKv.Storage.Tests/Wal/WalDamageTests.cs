@@ -229,9 +229,9 @@ public sealed class WalDamageTests
         (SimulatedDisk disk, string file) = WriteTen();
         SimulatedDisk other = WalWorld.Disk();
         WriteAheadLog.Open(other.Root, new WalOptions { SegmentBytes = WalWorld.SegmentBytes, Identity = 99 }).Dispose();
-        string second = SegmentHeader.FileName(2);
+        string second = WalSegmentHeader.FileName(2);
         byte[] foreign = other.ReadFile(other.Files()[0]);
-        new SegmentHeader(99, 2, WalWorld.SegmentBytes).Write(foreign.AsSpan(0, SegmentHeader.HeaderAreaBytes));
+        new WalSegmentHeader(99, 2, WalWorld.SegmentBytes).Write(foreign.AsSpan(0, WalSegmentHeader.HeaderAreaBytes));
         disk.WriteFile(second, foreign);
         WalFormatException error = Assert.Throws<WalFormatException>(() => WriteAheadLog.Open(disk.Root, Keep));
         Assert.Equal((WalDamageKind.ForeignSegment, second), (error.Damage.Kind, error.Damage.File));
@@ -239,7 +239,7 @@ public sealed class WalDamageTests
         disk.Root.Delete(second);
 
         byte[] newer = disk.ReadFile(file);
-        foreach (int copy in new[] { 0, SegmentHeader.SecondCopyOffset })
+        foreach (int copy in new[] { 0, WalSegmentHeader.SecondCopyOffset })
         {
             newer[copy + 8] = 2;
             BitConverter.TryWriteBytes(newer.AsSpan(copy + 60), Crc32C.Compute(newer.AsSpan(copy, 60)));

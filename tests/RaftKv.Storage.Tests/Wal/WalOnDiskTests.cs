@@ -58,7 +58,7 @@ public sealed class WalOnDiskTests : IDisposable
                 log.Append(WalWorld.With(batch => batch.AddEntry(1, i, i, 0, payload)));
                 if (i > 1)
                     continue;
-                using IStorageFile first = directory.Open(SegmentHeader.FileName(1));
+                using IStorageFile first = directory.Open(WalSegmentHeader.FileName(1));
                 Assert.Equal(isWrittenAhead, first.WrittenEnd > 128 << 10);
             }
         }

@@ -187,7 +187,7 @@ public sealed class WriteAheadLogTests
     [Fact]
     public void A_batch_still_fits_its_new_segment_if_groups_are_released_during_preparation()
     {
-        const int segments = 17 * SegmentHeader.HeaderAreaBytes;
+        const int segments = 17 * WalSegmentHeader.HeaderAreaBytes;
         SimulatedDisk disk = WalWorld.Disk();
         WalOptions options = new() { SegmentBytes = WalWorld.SegmentBytes, CompressionThresholdBytes = int.MaxValue, PreparesAhead = false };
         using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, options))
@@ -200,10 +200,10 @@ public sealed class WriteAheadLogTests
                 return DiskFault.None;
             };
             // Subtract the header area, the two start records, the seal, the zero header after it, and the entry's own header.
-            byte[] payload = new byte[segments - SegmentHeader.HeaderAreaBytes - (5 * RecordHeader.SizeBytes)];
+            byte[] payload = new byte[segments - WalSegmentHeader.HeaderAreaBytes - (5 * WalRecordHeader.SizeBytes)];
             log.Append(WalWorld.With(batch => batch.AddEntry(1, 2, 2, 0, payload)));
             disk.Faults = null;
-            Assert.Equal(segments, disk.ReadFile(SegmentHeader.FileName(2)).Length);
+            Assert.Equal(segments, disk.ReadFile(WalSegmentHeader.FileName(2)).Length);
             log.Append(WalWorld.Entry(1, 3, 3, "three"));
         }
 

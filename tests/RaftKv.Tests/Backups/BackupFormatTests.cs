@@ -18,7 +18,7 @@ public sealed class BackupFormatTests
     [Fact]
     public void A_changes_file_matches_the_golden_bytes()
     {
-        byte[] file = [.. BackupFrameCodec.Write(BackupFileName.Parse(Golden)!, [Entries()]).SelectMany(piece => piece.ToArray())];
+        byte[] file = [.. BackupFrameCodec.EncodeFrames(BackupFileName.Parse(Golden)!, [Entries()]).SelectMany(piece => piece.ToArray())];
         string command = Convert.ToHexString(CommandCodec.Write(new LoadBackupCommand("source"u8.ToArray(), 300, new byte[] { 1, 2 })).Span);
         string text = $"{Convert.ToHexString(file)}\n{command}\n";
         if (Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
@@ -32,7 +32,8 @@ public sealed class BackupFormatTests
     {
         byte[] file = Convert.FromHexString(File.ReadAllLines(PathOf("Changes.golden.txt"))[0]);
         BackupFileName name = BackupFileName.Parse(Golden)!;
-        static int Read(BackupFileName name, byte[] bytes) => BackupFrameCodec.Read(name, new MemoryStream(bytes)).Sum(piece => piece.Length);
+        static int Read(BackupFileName name, byte[] bytes) =>
+            BackupFrameCodec.ReadVerifiedPayloads(name, new MemoryStream(bytes)).Sum(piece => piece.Length);
 
         Assert.Equal(Entries().Length, Read(name, file));
         Assert.Throws<InvalidDataException>(() => Read(name with { Revision = 7 }, file));
@@ -107,9 +108,9 @@ public sealed class BackupFormatTests
     private static ReadOnlyMemory<byte> Entries()
     {
         BackupEntryWriter entries = new();
-        entries.WriteVersion(
+        entries.WriteKeyVersion(
             new StoredVersion { Key = "a"u8, Value = "one"u8, Revision = 5, Order = 0, CreateRevision = 2, Version = 3, Lease = 77 });
-        entries.WriteVersion(new StoredVersion { Key = "b"u8, Revision = 5, Order = 1 });
+        entries.WriteKeyVersion(new StoredVersion { Key = "b"u8, Revision = 5, Order = 1 });
         entries.WriteMarker(BackupEntryKind.LeaseTableStart);
         entries.WriteLease(77, 60_000);
         entries.WriteMarker(BackupEntryKind.RecordTableStart);

@@ -10,7 +10,7 @@ namespace RaftKv.Tests.Backups;
 /// <summary>How a restore reads from a target that is slow or fails.</summary>
 public sealed class DownloadTests
 {
-    private readonly InstantScheduler _time = new(default, new SplittableRandom(1));
+    private readonly OfflineRestoreScheduler _time = new(default, new SplittableRandom(1));
     private readonly ManualTime _timeouts = new();
     private readonly List<string> _reports = [];
 
@@ -27,7 +27,7 @@ public sealed class DownloadTests
         string[] content = await Site.ContentAsync(store);
         await store.DisposeAsync();
         using CountdownEvent unopened = new(site.Files("*.changes").Length);
-        UnreliableTarget target = new(new FolderTarget(site.Folder))
+        UnreliableTarget target = new(new FolderBackupTarget(site.Folder))
         {
             BeforeRequest = (_, name) =>
             {
@@ -85,7 +85,7 @@ public sealed class DownloadTests
         int requests = 0;
         UnreliableTarget target = new(new MemoryTarget()) { BeforeRequest = (_, _) => throw new IOException($"Busy {++requests}.") };
 
-        Assert.Throws<IOException>(() => Place(target).List());
+        Assert.Throws<IOException>(() => Place(target).ListFileNames());
 
         Assert.InRange(_time.GetElapsedTime(0).TotalSeconds, 300, 310);
         Assert.InRange(requests, 30, 70);
@@ -110,7 +110,7 @@ public sealed class DownloadTests
         tokens.BeforeRequest = Hang;
         BackupReader location = TimedPlace(target);
 
-        Assert.Equal([name.ToString()], location.List());
+        Assert.Equal([name.ToString()], location.ListFileNames());
         Assert.Equal(content, location.Read(name).SelectMany(static piece => piece.ToArray()));
 
         released.Set();
@@ -140,7 +140,7 @@ public sealed class DownloadTests
             BeforeRead = (_, _) =>
             {
                 _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
-                BackupTransferContext.Current!.ReportProgress(TimeSpan.Zero);
+                BackupProgressContext.Current!.ReportProgress(TimeSpan.Zero);
                 _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
                 tokens.Last.ThrowIfCancellationRequested();
             },
@@ -158,7 +158,7 @@ public sealed class DownloadTests
     {
         UnreliableTarget target = new(new MemoryTarget()) { BeforeRequest = static (_, _) => throw new UnauthorizedAccessException() };
 
-        Assert.Throws<UnauthorizedAccessException>(() => Place(target).List());
+        Assert.Throws<UnauthorizedAccessException>(() => Place(target).ListFileNames());
 
         Assert.Equal(0, _time.GetTimestamp());
     }
@@ -170,9 +170,9 @@ public sealed class DownloadTests
         await using (KeyValueStore store = await site.OpenAsync(site.Backup))
             await Site.SavedAsync(store);
         ManualTime clock = new();
-        UnreliableTarget target = new(new FolderTarget(site.Folder)) { BeforeRequest = (_, _) => clock.Advance(TimeSpan.FromSeconds(10)) };
+        UnreliableTarget target = new(new FolderBackupTarget(site.Folder)) { BeforeRequest = (_, _) => clock.Advance(TimeSpan.FromSeconds(10)) };
 
-        RestorePoint.Find(new RestoreOptions { Target = target }, _time, new RestoreReporter(clock, _reports.Add, Assert.Fail), null, default)
+        RestorePoint.Find(new RestoreOptions { Target = target }, _time, new RestoreProgressReporter(clock, _reports.Add, Assert.Fail), null, default)
             .Restore(new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), LogSegmentBytes = 64 * 1024 });
 
         Assert.Collection(
@@ -189,7 +189,7 @@ public sealed class DownloadTests
         await Site.PutAsync(store, "key");
         await Site.SavedAsync(store);
         ConcurrentDictionary<string, int> attempts = [];
-        UnreliableTarget target = new(new FolderTarget(site.Folder))
+        UnreliableTarget target = new(new FolderBackupTarget(site.Folder))
         {
             BeforeRequest = (_, name) =>
             {
@@ -208,13 +208,13 @@ public sealed class DownloadTests
     {
         BackupFileName name = new(1, DateTimeOffset.UnixEpoch, id, id + 1, id, id - 1);
         using MemoryStream file = new();
-        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.Write(name, [content]))
+        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.EncodeFrames(name, [content]))
             file.Write(piece.Span);
         target.Files[name] = file.ToArray();
         return name;
     }
 
-    private BackupReader Place(IBackupTarget target) => new(target, _time, new RestoreReporter(_time, _reports.Add, _reports.Add), default);
+    private BackupReader Place(IBackupTarget target) => new(target, _time, new RestoreProgressReporter(_time, _reports.Add, _reports.Add), default);
 
     private BackupReader TimedPlace(IBackupTarget target) => new(target, _time, _timeouts, new(_time, _reports.Add, _reports.Add), default);
 

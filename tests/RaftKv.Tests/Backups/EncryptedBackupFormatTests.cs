@@ -7,7 +7,7 @@ namespace RaftKv.Tests.Backups;
 public sealed class EncryptedBackupFormatTests
 {
     private const string Name = "a.full";
-    private const int PartBytes = EncryptedBackupFormat.LengthBytes + EncryptedBackupFormat.PartBytes + EncryptedBackupFormat.TagBytes;
+    private const int PartBytes = EncryptedBackupFormat.LengthPrefixBytes + EncryptedBackupFormat.PartContentBytes + EncryptedBackupFormat.TagBytes;
 
     private static readonly BackupKeyRing Keys = new("0123456789abcdef0123456789abcdef", null);
 
@@ -18,15 +18,15 @@ public sealed class EncryptedBackupFormatTests
 
     [Theory]
     [InlineData(0)]
-    [InlineData(EncryptedBackupFormat.PartBytes - 1)]
-    [InlineData(EncryptedBackupFormat.PartBytes)]
-    [InlineData((3 * EncryptedBackupFormat.PartBytes) + 1)]
+    [InlineData(EncryptedBackupFormat.PartContentBytes - 1)]
+    [InlineData(EncryptedBackupFormat.PartContentBytes)]
+    [InlineData((3 * EncryptedBackupFormat.PartContentBytes) + 1)]
     public void Content_of_any_size_is_decrypted_and_is_never_encrypted_to_the_same_bytes_twice(int size)
     {
         byte[] file = Encrypt(Content(size));
 
         Assert.Equal(Content(size), Decrypt(file));
-        Assert.Equal(EncryptedBackupFormat.FileBytes(size), file.Length);
+        Assert.Equal(EncryptedBackupFormat.FileBytesForContent(size), file.Length);
         Assert.NotEqual(file[EncryptedBackupFormat.HeaderBytes..], Encrypt(Content(size))[EncryptedBackupFormat.HeaderBytes..]);
         Assert.True(BackupFrameCodec.HasFinalFrame(new MemoryStream(file)));
     }
@@ -34,8 +34,8 @@ public sealed class EncryptedBackupFormatTests
     [Fact]
     public void Corruption_and_truncation_are_reported_as_damage_and_not_as_a_wrong_key()
     {
-        byte[] file = Join(BackupFileCodec.Write(Name, [Content(40)], Keys));
-        static byte[] Read(byte[] bytes) => Join(BackupFileCodec.Read(Name, new MemoryStream(bytes), Keys));
+        byte[] file = Join(BackupFileCodec.Encode(Name, [Content(40)], Keys));
+        static byte[] Read(byte[] bytes) => Join(BackupFileCodec.DecodeAndVerify(Name, new MemoryStream(bytes), Keys));
 
         Assert.Equal(Content(40), Read(file));
         for (int at = 0; at < file.Length; at++)
@@ -48,7 +48,7 @@ public sealed class EncryptedBackupFormatTests
     [Fact]
     public void Reordered_repeated_missing_and_foreign_parts_are_refused()
     {
-        byte[] content = Content((2 * EncryptedBackupFormat.PartBytes) + 5);
+        byte[] content = Content((2 * EncryptedBackupFormat.PartContentBytes) + 5);
         static byte[][] Split(byte[] file) =>
             [file[..EncryptedBackupFormat.HeaderBytes], .. file[EncryptedBackupFormat.HeaderBytes..].Chunk(PartBytes)];
         (byte[][] own, byte[][] other) = (Split(Encrypt(content)), Split(Encrypt(content)));
@@ -67,10 +67,10 @@ public sealed class EncryptedBackupFormatTests
     [Fact]
     public void Dropping_the_empty_last_part_of_an_encrypted_file_is_detected()
     {
-        byte[] file = Join(BackupFileCodec.Write(Name, [Content(EncryptedBackupFormat.PartBytes - 24)], Keys));
+        byte[] file = Join(BackupFileCodec.Encode(Name, [Content(EncryptedBackupFormat.PartContentBytes - 24)], Keys));
 
-        Assert.Equal(EncryptedBackupFormat.FileBytes(EncryptedBackupFormat.PartBytes), file.Length);
-        Assert.Throws<InvalidDataException>(() => Join(BackupFileCodec.Read(Name, new MemoryStream(file[..^9]), Keys)));
+        Assert.Equal(EncryptedBackupFormat.FileBytesForContent(EncryptedBackupFormat.PartContentBytes), file.Length);
+        Assert.Throws<InvalidDataException>(() => Join(BackupFileCodec.DecodeAndVerify(Name, new MemoryStream(file[..^9]), Keys)));
     }
 
     private static byte[] Content(int size) => [.. Enumerable.Range(0, size).Select(static at => (byte)(at % 251))];

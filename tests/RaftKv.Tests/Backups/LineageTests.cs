@@ -123,13 +123,13 @@ public sealed class LineageTests
         BackupEntryWriter entries = new();
         for (long revision = name.FromRevision + 1; revision <= name.Revision; revision++)
         {
-            entries.WriteVersion(new StoredVersion
+            entries.WriteKeyVersion(new StoredVersion
             {
                 Key = "key"u8, Value = Encoding.UTF8.GetBytes(value), Revision = revision, Order = 0, CreateRevision = 1, Version = revision,
             });
         }
         entries.WriteEnd(name.Revision);
-        target.Files[name] = [.. BackupFrameCodec.Write(name, [entries.WrittenMemory]).SelectMany(piece => piece.ToArray())];
+        target.Files[name] = [.. BackupFrameCodec.EncodeFrames(name, [entries.WrittenMemory]).SelectMany(piece => piece.ToArray())];
         return name;
     }
 

@@ -87,7 +87,7 @@ public sealed class MissingFolderTests : IDisposable
     [Fact]
     public async Task A_write_does_not_recreate_a_folder_that_has_disappeared_since_it_was_listed()
     {
-        FolderTarget target = new(Directory.CreateDirectory(Folder).FullName);
+        FolderBackupTarget target = new(Directory.CreateDirectory(Folder).FullName);
         await target.ListAsync(CancellationToken.None);
         Directory.Move(Folder, MovedFolder);
 

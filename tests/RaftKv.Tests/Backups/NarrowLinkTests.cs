@@ -51,7 +51,7 @@ public sealed class NarrowLinkTests
             return _job.Completion!;
         }
 
-        protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
+        protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => SendWithTimeoutAsync(
             "write to",
             request =>
             {
@@ -69,7 +69,7 @@ public sealed class NarrowLinkTests
                 await PutAsync(key, part, cancellationToken);
         }
 
-        protected override Task RemoveAsync(string key, CancellationToken cancellationToken) => throw new NotSupportedException();
+        protected override Task DeleteObjectAsync(string key, CancellationToken cancellationToken) => throw new NotSupportedException();
 
         protected override Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request) =>
             throw new NotSupportedException();

@@ -75,14 +75,14 @@ public sealed class RetentionTests
     {
         IEnumerable<BackupFileName> outdated = Outdated(generations.Split(' ').Select(long.Parse), recordedGeneration: 3);
 
-        Assert.Equal(deleted, string.Join(' ', outdated.Where(file => file.IsFull).Reverse().Select(full => full.Generation)));
+        Assert.Equal(deleted, string.Join(' ', outdated.Where(file => file.IsFullBackup).Reverse().Select(full => full.FullBackupGeneration)));
     }
 
     [Fact]
     public void Beyond_the_limit_the_oldest_unplanned_backups_are_deleted_with_their_changes()
     {
         IEnumerable<BackupFileName> outdated = Outdated(
-            [1, .. Enumerable.Repeat(0L, BackupRetention.UnscheduledFullBackupsMax + 2)], recordedGeneration: 1);
+            [1, .. Enumerable.Repeat(0L, BackupRetentionPolicy.UnscheduledFullBackupsMax + 2)], recordedGeneration: 1);
 
         Assert.Equal([2, 2, 3, 3], outdated.Select(file => file.Revision).Order());
     }
@@ -112,8 +112,8 @@ public sealed class RetentionTests
             [.. generations.Select(
                 (generation, at) => new BackupFileName(1, default, 0, at + 1, BackupFileName.CreateFullBackupId(generation, at << 2), 0))];
         BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { FromRevision = full.Revision })));
-        return BackupRetention.FindOutdatedFiles(
-            history, new BackupState { LastFullBackup = fulls[^1], Generation = recordedGeneration }, keepCount: 2);
+        return BackupRetentionPolicy.FindOutdatedFiles(
+            history, new BackupState { LastFullBackup = fulls[^1], FullBackupGeneration = recordedGeneration }, keepCount: 2);
     }
 
     private static Task<KeyValueStore> OpenAsync(Site site, BackupOptions backup, WallClock clock) => site.OpenAsync(new KeyValueStoreOptions

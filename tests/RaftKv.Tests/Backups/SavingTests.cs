@@ -346,7 +346,7 @@ public sealed class SavingTests
 
         RestorePlan plan = new BackupCatalog(new BackupReader(target, TimeProvider.System, null, default)).ChoosePlan(new RestoreOptions(), default);
 
-        Assert.Equal(own, plan.History.ChangeFilesBetween(plan.FullBackups.First(), plan.LastChangeFile));
+        Assert.Equal(own, plan.History.ChangeFilesBetween(plan.CandidateFullBackups.First(), plan.LastChangeFile));
     }
 
     private static int Reported(Site site, string words) => site.Log.Lines.Count(line => line.Contains(words, StringComparison.Ordinal));

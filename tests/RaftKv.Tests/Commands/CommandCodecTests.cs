@@ -96,7 +96,7 @@ public sealed class CommandCodecTests
     public void Nesting_beyond_the_limit_is_rejected_instead_of_overflowing_the_stack()
     {
         Transaction transaction = Transaction.When();
-        for (int depth = 0; depth < CommandCodec.DepthMax + 1; depth++)
+        for (int depth = 0; depth < CommandCodec.TransactionDepthMax + 1; depth++)
             transaction = Transaction.Always(Operation.Nested(transaction));
 
         ReadOnlyMemory<byte> bytes = CommandCodec.Write(new OperationCommand(Operation.Nested(transaction)));

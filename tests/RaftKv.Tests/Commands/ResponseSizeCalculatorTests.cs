@@ -33,7 +33,7 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
         using KeyValueStateMachine machine = new(new SimulatedDisk(random.Fork("disk")).Root, Options);
         CommandGenerator generator = new(random);
         using MvccWriteTransaction transaction = machine.Store.BeginWrite();
-        StoreBatch batch = new(transaction, new StoredLeaseTable(transaction));
+        WriteBatchStoreView batch = new(transaction, new StoredLeaseTable(transaction));
         OperationRunner runner = new(batch, batch);
         for (int i = 0; i < 20; i++)
         {

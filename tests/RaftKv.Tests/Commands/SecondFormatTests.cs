@@ -36,7 +36,7 @@ public sealed class SecondFormatTests
     [Fact]
     public void A_clock_reading_matches_its_documented_bytes_and_needs_the_sixth_format()
     {
-        ClockReading clock = new(new ClusterTime(4, 5), [(new NodeId(6), 7)]);
+        ClusterClockReading clock = new(new ClusterTime(4, 5), [(new NodeId(6), 7)]);
 
         ReadOnlyMemory<byte> bytes = CommandCodec.Write(new RecordLeaseTimesCommand(9, [new LeaseRemainingTime(1, 2, 3)], clock));
 

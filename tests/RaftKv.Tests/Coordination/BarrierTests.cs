@@ -128,7 +128,7 @@ public sealed class BarrierTests
         await member.SettleAsync();
         Assert.InRange(
             store.Calls.Count(static call => call == "Grant"), 1,
-            WaiterConcurrencyLimiter.AdmittedWaitersMax + Callers / LocalBarrier.KeysPerLease + 1);
+            WaiterConcurrencyLimiter.AdmittedWaitersMax + Callers / LocalBarrierParticipants.KeysPerLease + 1);
         Assert.Equal(1, store.Calls.Count(static call => call == "Watch"));
         Assert.InRange(inFlight.Max(), 1, 2 * WaiterConcurrencyLimiter.AdmittedWaitersMax);
         await LockTests.UntilInLineAsync(member, "b", 0);

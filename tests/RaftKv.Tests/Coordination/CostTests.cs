@@ -59,7 +59,7 @@ public sealed class CostTests
         List<Task> participants = [];
         if (primitive == "shared lock behind a writer")
         {
-            participants.Add(ParticipateAsync(CoordinationServices.Of(member), "lock", count, allArrived.Task));
+            participants.Add(ParticipateAsync(CoordinationServices.GetOrCreateFor(member), "lock", count, allArrived.Task));
             world.Cluster.Run(1_000_000);
         }
         for (int i = 0; i < count; i++)

@@ -96,16 +96,16 @@ public sealed class OptimisticTests
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
         LocalKeyLockTable queues = new(member.Store, time);
-        using IDisposable hanging = queues.TryEnter(["a", "b"])!;
-        using IDisposable? elsewhere = queues.TryEnter(["c"]);
-        Task<IDisposable> waiting = queues.EnterAsync(["b"], CancellationToken.None).AsTask();
+        using IDisposable hanging = queues.TryLockKeys(["a", "b"])!;
+        using IDisposable? elsewhere = queues.TryLockKeys(["c"]);
+        Task<IDisposable> waiting = queues.LockKeysAsync(["b"], CancellationToken.None).AsTask();
         Assert.NotNull(elsewhere);
         Assert.False(waiting.IsCompleted);
 
         time.Advance(TimeSpan.FromSeconds(2));
 
         (await waiting).Dispose();
-        Assert.NotNull(queues.TryEnter(["a", "b", "c"]));
+        Assert.NotNull(queues.TryLockKeys(["a", "b", "c"]));
     }
 
     private static long Number(string? text) => long.Parse(text ?? "0", System.Globalization.CultureInfo.InvariantCulture);

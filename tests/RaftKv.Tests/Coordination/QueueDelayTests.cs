@@ -85,7 +85,7 @@ public sealed class QueueDelayTests
     public void One_wrong_clock_of_three_makes_an_item_neither_early_nor_late(int hours, int producer, bool isDate) =>
         SimulatedMember.Run(3, null, async member =>
         {
-            member.Cluster.Nodes[0].Conditions.WallClockErrorMicros = hours * 3_600_000_000L;
+            member.Cluster.Nodes[0].Conditions.WallClockAheadMicros = hours * 3_600_000_000L;
             Task<Task<QueueItem?>> first = Task.WhenAny(member.Stores.Select(static store => store.Queues.TakeAsync("jobs").AsTask()));
             await member.SettleAsync();
             (TimeProvider right, TimeSpan delay) = (member.Stores[2].TimeProvider, TimeSpan.FromSeconds(8));

@@ -202,5 +202,5 @@ public sealed class QueueTests
 
     private static Task UntilWaitingAsync(SimulatedMember member, int processes) =>
         member.UntilAsync(
-            async () => await member.Store.CountAsync(new QueueKeys("jobs").WaitingProcesses.AllKeys) == processes, "the consumers wait");
+            async () => await member.Store.CountAsync(new QueueKeyLayout("jobs").WaitingProcessKeys.AllKeys) == processes, "the consumers wait");
 }

@@ -13,7 +13,7 @@ public sealed class RevisionAgeTrackerTests
         {
             samples.Record(TimeSpan.FromSeconds(second), revision: 1000 + second);
 
-            Assert.InRange(samples.ExpiredRevision, second < 160 ? 0 : 1000 + second - 170, Math.Max(0, 1000 + second - 160));
+            Assert.InRange(samples.NewestExpiredRevision, second < 160 ? 0 : 1000 + second - 170, Math.Max(0, 1000 + second - 160));
         }
     }
 }

@@ -68,7 +68,7 @@ public sealed class OutageTests
     public void A_key_keeps_its_time_when_voters_with_slow_clocks_are_replaced_by_voters_with_correct_clocks()
     {
         foreach (SimulatedNode node in Cluster.Nodes)
-            node.Conditions.WallClockErrorMicros = -2 * Hour;
+            node.Conditions.WallClockAheadMicros = -2 * Hour;
         PutToken(Cluster.Leader!, seconds: 3600);
         Transfer();
 
@@ -91,7 +91,7 @@ public sealed class OutageTests
         all.ForEach(static node => node.Crash());
         all.ForEach(Start);
         Cluster.RunUntil(() => Cluster.Leader is not null);
-        Cluster.Leader!.Conditions.WallClockErrorMicros = 2 * Hour;
+        Cluster.Leader!.Conditions.WallClockAheadMicros = 2 * Hour;
         Cluster.Run(Second);
 
         foreach (SimulatedNode node in Followers())
@@ -105,7 +105,7 @@ public sealed class OutageTests
     {
         PutToken(Cluster.Leader!, seconds: 3600);
         foreach (SimulatedNode node in Cluster.Nodes)
-            node.Conditions.WallClockErrorMicros = 2 * Hour;
+            node.Conditions.WallClockAheadMicros = 2 * Hour;
         Cluster.Run(Second);
 
         Transfer();

@@ -40,7 +40,7 @@ public sealed class ApplyMemoryTests : IDisposable
                 heap.Inspect();
             return false;
         }
-        _machine.Settings = new() { IsAbandoned = SampleHeap };
+        _machine.Settings = new() { HasCloseTimedOut = SampleHeap };
 
         Apply(how == "revoke" ? new RevokeLeaseCommand(Lease) : new OperationCommand(Operation.Delete(KeyRange.All)));
         Apply(Put("one more", 1));

@@ -104,7 +104,7 @@ public sealed class HistoryBytesTests
         await Until.True(
             () =>
             {
-                store.HistoryMonitor.Update(usedBytes: 1L << 30);
+                store.HistoryMonitor.MeasureIfStoreIsLarge(usedBytes: 1L << 30);
                 return store.HistoryMonitor.BytesMax == (isBounded ? 256 * Megabyte : 0);
             },
             "the bound is known");

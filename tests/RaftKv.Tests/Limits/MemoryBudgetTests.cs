@@ -18,7 +18,7 @@ public sealed class MemoryBudgetTests
     public void The_memory_shares_add_up_to_about_the_budget(long megabytes)
     {
         KeyValueStoreOptions options = new() { DataDirectory = "unused", MemoryBudgetBytes = megabytes * Megabyte };
-        StoreMemory parts = options.DivideMemory();
+        StoreMemory parts = options.DivideMemoryBudget();
 
         Assert.Empty(options.FindMistakes());
         long sum = parts.NodeBytes + parts.CacheBytes + (2 * parts.WatchCacheBytes) + parts.RequestBytes + parts.AnswerBytes;
@@ -30,9 +30,9 @@ public sealed class MemoryBudgetTests
     {
         KeyValueStoreOptions usual = new() { MemoryBudgetBytes = 1024 * Megabyte };
 
-        Assert.Equal((usual.MemoryBytesMax, usual.CacheBytes), (usual.DivideMemory().NodeBytes, usual.DivideMemory().CacheBytes));
+        Assert.Equal((usual.MemoryBytesMax, usual.CacheBytes), (usual.DivideMemoryBudget().NodeBytes, usual.DivideMemoryBudget().CacheBytes));
         KeyValueStoreOptions set = new() { MemoryBudgetBytes = 96 * Megabyte, CacheBytes = 512 * Megabyte };
-        Assert.Equal(set.CacheBytes, set.DivideMemory().CacheBytes);
+        Assert.Equal(set.CacheBytes, set.DivideMemoryBudget().CacheBytes);
         Assert.Contains("MemoryBudgetBytes", new KeyValueStoreOptions { MemoryBudgetBytes = 96 }.FindMistakes()[0], StringComparison.Ordinal);
     }
 

@@ -62,12 +62,12 @@ public sealed class ObjectSnapshotTests
         for (int i = 0; i < 4; i++)
             await bank.ExecuteAsync(new Note("early"));
         await bank.SnapshotAsync();
-        long snapshot = SnapshotHeader.Read((await member.Store.GetAsync(Keys.SnapshotHeaderKey.Start))!).Revision;
+        long snapshot = ObjectSnapshotHeader.Read((await member.Store.GetAsync(Keys.SnapshotHeaderKey.Start))!).CheckpointRevision;
         byte[] key = Keys.EntryKey(seenRevision: 3, id: 1);
         ReadOnlyMemory<byte> late = new ObjectLogEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true);
         await member.Store.TransactAsync(Transaction.Always(Operation.Put(key, late), Operation.Put(Keys.EntryCounterKey.Start, default)));
 
-        await new SnapshotWriter(member.Store.ObjectHostServices, Keys).TruncateLogAsync(snapshot);
+        await new ObjectSnapshotWriter(member.Store.ObjectHostServices, Keys).TruncateLogAsync(snapshot);
 
         Assert.Equal(1, await member.Store.CountAsync(Keys.EntryKeys));
         Assert.Equal((5, "late"), await Open(member.Store).QueryAsync(state => (state.Notes.Count, state.Notes[^1])));
@@ -105,7 +105,7 @@ public sealed class ObjectSnapshotTests
             {
                 // In its first moments a cluster has no records yet.
                 await bank.SnapshotAsync();
-                member.Store.HistoryMonitor.Update(usedBytes: 100 << 20);
+                member.Store.HistoryMonitor.MeasureIfStoreIsLarge(usedBytes: 100 << 20);
                 return member.Store.HistoryMonitor.BytesMax == 256 << 20;
             },
             "the bound holds once the store is large");
@@ -127,7 +127,7 @@ public sealed class ObjectSnapshotTests
             async () =>
             {
                 await bank.SnapshotAsync();
-                member.Store.HistoryMonitor.Update(usedBytes: 100 << 20);
+                member.Store.HistoryMonitor.MeasureIfStoreIsLarge(usedBytes: 100 << 20);
                 return member.Store.HistoryMonitor.BytesMax == 256 << 20;
             },
             "the bound holds");
@@ -242,7 +242,7 @@ public sealed class ObjectSnapshotTests
     private static async Task SnapshotAndTruncateAsync(KeyValueStore store, ReplicatedObject<Bank> bank)
     {
         await bank.SnapshotAsync();
-        await new SnapshotWriter(store.ObjectHostServices, Keys).TruncateLogAsync(
-            SnapshotHeader.Read((await store.GetAsync(Keys.SnapshotHeaderKey.Start))!).Revision);
+        await new ObjectSnapshotWriter(store.ObjectHostServices, Keys).TruncateLogAsync(
+            ObjectSnapshotHeader.Read((await store.GetAsync(Keys.SnapshotHeaderKey.Start))!).CheckpointRevision);
     }
 }

@@ -96,7 +96,7 @@ public sealed class ReplicatedObjectTests
 
         await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => bank.ExecuteAsync(largest).AsTask()));
         await bank.SnapshotAsync();
-        await new SnapshotWriter(store.ObjectHostServices, new ObjectKeyLayout(name)).TruncateLogAsync(store.Status.Revision);
+        await new ObjectSnapshotWriter(store.ObjectHostServices, new ObjectKeyLayout(name)).TruncateLogAsync(store.Status.Revision);
 
         await Assert.ThrowsAsync<InvalidRequestException>(async () => await bank.ExecuteAsync(new Note(largest.Text + "x")));
         Assert.Equal(5, await store.OpenObject<Bank, BankJson>(name).QueryAsync(state => state.Notes.Count));
@@ -219,10 +219,16 @@ public sealed class ReplicatedObjectTests
             "0101F8B4366501026162", Convert.ToHexString(new ObjectLogEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));
         Assert.Equal(
             "01006A71B8B6000500000000000000",
-            Convert.ToHexString(new ObjectLogEntry { Commands = [], PreviousCheckpoint = 5 }.Write("k"u8, isTransient: false).Span));
+            Convert.ToHexString(new ObjectLogEntry { Commands = [], PreviousCheckpointRevision = 5 }.Write("k"u8, isTransient: false).Span));
         Assert.Equal(
             "0100E556256005000000000000000300000000000000AC020107",
-            Convert.ToHexString(new SnapshotHeader { Revision = 5, EntryCount = 3, Length = 300, Hash = new byte[] { 7 } }.Write("k"u8).Span));
+            Convert.ToHexString(new ObjectSnapshotHeader
+            {
+                CheckpointRevision = 5,
+                EntryCount = 3,
+                StateLength = 300,
+                StateHash = new byte[] { 7 },
+            }.Write("k"u8).Span));
     }
 
     internal static ReplicatedObject<Bank> Open(KeyValueStore store) => store.OpenObject<Bank, BankJson>("bank");

@@ -25,8 +25,8 @@ public sealed class SessionTests : IDisposable
     [InlineData(true)]
     public void A_repeated_write_returns_its_original_result_and_is_not_applied_again(bool restarts)
     {
-        SessionStamp put = new(7, 0, 1, CreatesSession: true);
-        SessionStamp swap = new(7, 70, 1, CreatesSession: false);
+        WriteDeduplicationStamp put = new(7, 0, 1, CreatesSession: true);
+        WriteDeduplicationStamp swap = new(7, 70, 1, CreatesSession: false);
         Transaction transaction = Transaction.When(Compare.Version("k").Equal(1)).Then(Operation.Get("k"), Operation.Put("k", "2"));
         StoreResult first = Apply(Operation.Put("k", "1"), put);
         StoreResult second = Apply(Operation.Nested(transaction), swap);
@@ -42,9 +42,9 @@ public sealed class SessionTests : IDisposable
     [Fact]
     public void An_abandoned_write_is_not_applied_after_the_next_write_in_its_slot()
     {
-        Apply(Operation.Put("k", "new"), new SessionStamp(7, 3, 2, CreatesSession: true));
+        Apply(Operation.Put("k", "new"), new WriteDeduplicationStamp(7, 3, 2, CreatesSession: true));
 
-        StoreResult late = Apply(Operation.Put("k", "old"), new SessionStamp(7, 3, 1, CreatesSession: true));
+        StoreResult late = Apply(Operation.Put("k", "old"), new WriteDeduplicationStamp(7, 3, 1, CreatesSession: true));
 
         Assert.Equal((StoreCommandStatus.AbandonedBySender, 2), (late.Status, late.Revision));
     }
@@ -52,8 +52,8 @@ public sealed class SessionTests : IDisposable
     [Fact]
     public void A_repeated_write_whose_response_was_too_large_to_cache_is_reported_as_applied()
     {
-        SessionStamp stamp = new(7, 0, 1, CreatesSession: true);
-        Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, CreatesSession: true));
+        WriteDeduplicationStamp stamp = new(7, 0, 1, CreatesSession: true);
+        Apply(Operation.Put("k", new string('x', 2000)), new WriteDeduplicationStamp(7, 1, 1, CreatesSession: true));
         Operation deletion = Operation.Delete(KeyRange.All, new DeleteOptions { ReturnPrevious = true });
 
         Assert.Equal(StoreCommandStatus.Applied, Apply(deletion, stamp).Status);
@@ -66,8 +66,8 @@ public sealed class SessionTests : IDisposable
     [InlineData(MachineFormat.Fifth, 2, (int)WriteEffect.Unchanged)]
     public void From_format_five_a_session_records_whether_an_uncached_write_changed_a_key(int format, int version, int effect)
     {
-        SessionStamp stamp = new(7, 0, 1, CreatesSession: false);
-        Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, CreatesSession: true));
+        WriteDeduplicationStamp stamp = new(7, 0, 1, CreatesSession: false);
+        Apply(Operation.Put("k", new string('x', 2000)), new WriteDeduplicationStamp(7, 1, 1, CreatesSession: true));
         Operation swap = Operation.Nested(
             Transaction.When(Compare.Version("k").Equal(version)).Then(Operation.Get("k"), Operation.Put("k", "")).Else(Operation.Get("k")));
         Apply(swap, stamp, format);
@@ -82,11 +82,12 @@ public sealed class SessionTests : IDisposable
     public void The_least_recently_used_session_is_evicted_and_its_next_write_is_rejected()
     {
         for (int session = 1; session <= SessionTable.SessionsMax + 1; session++)
-            Apply(Operation.Put("k", "v"), new SessionStamp(session, 0, 1, CreatesSession: true));
+            Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(session, 0, 1, CreatesSession: true));
         Restart();
 
-        Assert.Equal(StoreCommandStatus.SessionEvicted, Apply(Operation.Put("k", "v"), new SessionStamp(1, 0, 2, CreatesSession: false)).Status);
-        Assert.Equal(StoreCommandStatus.Applied, Apply(Operation.Put("k", "v"), new SessionStamp(2, 0, 2, CreatesSession: false)).Status);
+        Assert.Equal(
+            StoreCommandStatus.SessionEvicted, Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(1, 0, 2, CreatesSession: false)).Status);
+        Assert.Equal(StoreCommandStatus.Applied, Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(2, 0, 2, CreatesSession: false)).Status);
     }
 
     [Fact]
@@ -94,14 +95,16 @@ public sealed class SessionTests : IDisposable
     {
         const int Large = 7;
         for (int session = 1; session <= Large; session++)
-            Apply(Operation.Put("k", "v"), new SessionStamp(session, SessionStamp.SlotsMax - 1, 2, CreatesSession: true));
+            Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(
+                session, WriteDeduplicationStamp.InFlightWritesMax - 1, 2, CreatesSession: true));
         Restart();
 
         for (int session = 1; session <= Large; session++)
         {
             StoreCommandStatus expected = session > 2 ? StoreCommandStatus.AbandonedBySender : StoreCommandStatus.SessionEvicted;
             Assert.Equal(
-                expected, Apply(Operation.Put("k", "v"), new SessionStamp(session, SessionStamp.SlotsMax - 1, 1, CreatesSession: false)).Status);
+                expected, Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(
+                    session, WriteDeduplicationStamp.InFlightWritesMax - 1, 1, CreatesSession: false)).Status);
         }
     }
 
@@ -109,16 +112,17 @@ public sealed class SessionTests : IDisposable
     public void Writes_beyond_the_response_cache_of_a_session_are_still_reported_as_applied()
     {
         const int ResponseBytes = 900;
-        const int Writes = (int)(SessionTable.ResponseBytesMax / ResponseBytes) + 1;
+        const int Writes = (int)(SessionTable.ResponseBytesPerSessionMax / ResponseBytes) + 1;
         Operation read = Operation.Nested(Transaction.When().Then(Operation.Get("k"), Operation.Put("other", "v")));
-        Apply(Operation.Put("k", new string('x', ResponseBytes)), new SessionStamp(7, 0, 1, CreatesSession: true));
+        Apply(Operation.Put("k", new string('x', ResponseBytes)), new WriteDeduplicationStamp(7, 0, 1, CreatesSession: true));
         for (int slot = 1; slot <= Writes; slot++)
-            Apply(read, new SessionStamp(7, slot, 1, CreatesSession: false));
+            Apply(read, new WriteDeduplicationStamp(7, slot, 1, CreatesSession: false));
 
-        Assert.Equal(StoreCommandStatus.Applied, Apply(read, new SessionStamp(7, 1, 1, CreatesSession: false)).Status);
-        Assert.Equal(StoreCommandStatus.AppliedWithoutResponse, Apply(read, new SessionStamp(7, Writes, 1, CreatesSession: false)).Status);
-        StoreResult refused = Apply(Operation.Put("k", "v", new PutOptions { Lease = 9 }), new SessionStamp(7, Writes, 2, CreatesSession: false));
-        Assert.Equal(refused.Status, Apply(Operation.Put("k", "v"), new SessionStamp(7, Writes, 2, CreatesSession: false)).Status);
+        Assert.Equal(StoreCommandStatus.Applied, Apply(read, new WriteDeduplicationStamp(7, 1, 1, CreatesSession: false)).Status);
+        Assert.Equal(StoreCommandStatus.AppliedWithoutResponse, Apply(read, new WriteDeduplicationStamp(7, Writes, 1, CreatesSession: false)).Status);
+        StoreResult refused = Apply(
+            Operation.Put("k", "v", new PutOptions { Lease = 9 }), new WriteDeduplicationStamp(7, Writes, 2, CreatesSession: false));
+        Assert.Equal(refused.Status, Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(7, Writes, 2, CreatesSession: false)).Status);
     }
 
     public void Dispose() => _machine.Dispose();
@@ -130,7 +134,7 @@ public sealed class SessionTests : IDisposable
         _machine = new KeyValueStateMachine(_disk.Root, _small);
     }
 
-    private StoreResult Apply(Operation operation, SessionStamp stamp, int format = MachineFormat.Second)
+    private StoreResult Apply(Operation operation, WriteDeduplicationStamp stamp, int format = MachineFormat.Second)
     {
         OperationCommand command = new(operation);
         ReadOnlyMemory<byte> payload = CommandCodec.Write(command, stamp);

@@ -91,7 +91,7 @@ public sealed class StoreRequestValidatorTests
         Transaction drawn = new CommandGenerator(random).AnyTransaction(2);
         bool writesTwice = Clashes(drawn.Success) || Clashes(drawn.Failure);
 
-        Exception? refusal = Record.Exception(() => WriteSet.CheckNoDuplicateWrites(drawn));
+        Exception? refusal = Record.Exception(() => BranchWriteSet.CheckNoDuplicateWrites(drawn));
 
         Assert.Equal(writesTwice, refusal is InvalidRequestException);
     });

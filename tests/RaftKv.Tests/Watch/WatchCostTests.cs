@@ -15,7 +15,7 @@ public sealed class WatchCostTests
     {
         static long Steps(int watches)
         {
-            WatchIndex index = new();
+            WaitingWatcherIndex index = new();
             for (int i = 0; i < watches; i++)
                 index.Add(new Watcher(KeyRange.Between($"k{i:D5}/a", $"k{i:D5}/m"), new WatchOptions(), 1));
             List<Watcher> taken = [];
@@ -108,7 +108,7 @@ public sealed class WatchCostTests
 
     private static long WalksOf(KeyValueStore store, int watches)
     {
-        long before = store.Watches.ReadCount;
+        long before = store.Watches.HistoryReadCount;
         using WatchSet set = store.OpenWatches();
         for (int i = 0; i < watches; i++)
         {
@@ -118,7 +118,7 @@ public sealed class WatchCostTests
                 events += news.Batch!.Events.Count;
             Assert.Equal(1, events);
         }
-        return store.Watches.ReadCount - before;
+        return store.Watches.HistoryReadCount - before;
     }
 
     private static Task<KeyValueStore> OpenAsync(long watchCacheBytes = 1 << 20, long budgetBytes = 0) => KeyValueStore.OpenAsync(new()

@@ -24,7 +24,7 @@ public sealed class WatchHubTests
         Task<long>[] same = [.. Enumerable.Range(0, Same).Select(_ => FollowAsync(store, "same", Puts))];
         Task<long>[] others = [.. Enumerable.Range(0, Others).Select(i => FollowAsync(store, $"k{i}", 1))];
         Assert.InRange(GC.GetTotalMemory(forceFullCollection: true) - before, 0, (Same + Others) * 2048L);
-        long reads = store.Watches.ReadCount;
+        long reads = store.Watches.HistoryReadCount;
 
         for (int i = 0; i < Puts; i++)
             await store.PutAsync("same", $"{i}", cancellationToken: Cancel);
@@ -32,7 +32,7 @@ public sealed class WatchHubTests
         await store.PutAsync("k7", "", cancellationToken: Cancel);
         Assert.Equal(2 + Puts, await others[7]);
 
-        Assert.InRange(store.Watches.ReadCount - reads, 1, Puts + 1);
+        Assert.InRange(store.Watches.HistoryReadCount - reads, 1, Puts + 1);
         Assert.Equal(Others - 1, others.Count(watch => !watch.IsCompleted));
         await member.DisposeAsync();
         foreach (Task<long> watch in others.Where(watch => watch != others[7]))
@@ -49,7 +49,7 @@ public sealed class WatchHubTests
         long[] last = await Task.WhenAll(Enumerable.Range(0, Keys).Select(i => FollowAsync(member.Store, $"k{i}", 1, from: 2 + (i / 4))));
 
         Assert.Equal(Enumerable.Range(2, Keys).Select(revision => (long)revision), last);
-        Assert.InRange(member.Store.Watches.ReadCount, 1, 5);
+        Assert.InRange(member.Store.Watches.HistoryReadCount, 1, 5);
     });
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class WatchHubTests
     public void The_index_returns_exactly_the_watches_that_match_a_change() => Rounds.Run(300, random =>
     {
         CommandGenerator generator = new(random, keys: 3);
-        WatchIndex index = new();
+        WaitingWatcherIndex index = new();
         List<Watcher> waiting = [];
         for (int i = 0; i < 40; i++)
         {

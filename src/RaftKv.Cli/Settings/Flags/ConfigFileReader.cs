@@ -10,9 +10,9 @@ namespace RaftKv.Cli.Settings;
 /// </summary>
 internal sealed class ConfigFileReader
 {
-    private const int DepthMax = 32;
+    private const int NestingDepthMax = 32;
 
-    private const string SecurityKeys =
+    private const string SecuritySectionKeys =
         "cert-file, key-file, client-cert-file, client-key-file, client-cert-auth, trusted-ca-file, auto-tls, allowed-cn, allowed-hostname, crl-file";
 
     // The file's sections, each with the prefix that turns its keys into flag names.
@@ -41,7 +41,7 @@ internal sealed class ConfigFileReader
     private readonly FlagValues _values;
 
     // A value is a Scalar, a list of values, or a dictionary of them.
-    private readonly Dictionary<AnchorName, object> _anchors = [];
+    private readonly Dictionary<AnchorName, object> _valuesByYamlAnchor = [];
 
     private ConfigFileReader(string path) => (_path, _values) = (path, new FlagValues { ConfigFilePath = path });
 
@@ -99,9 +99,10 @@ internal sealed class ConfigFileReader
     private object Parse(IParser parser, int depth)
     {
         if (parser.TryConsume<AnchorAlias>(out AnchorAlias? alias))
-            return _anchors.GetValueOrDefault(alias.Value) ?? throw new YamlException(alias.Start, alias.End, $"unknown anchor {alias.Value}");
+            return _valuesByYamlAnchor.GetValueOrDefault(alias.Value)
+                ?? throw new YamlException(alias.Start, alias.End, $"unknown anchor {alias.Value}");
         NodeEvent startEvent = parser.Consume<NodeEvent>();
-        if (depth > DepthMax)
+        if (depth > NestingDepthMax)
             throw new YamlException(startEvent.Start, startEvent.End, "the file is nested too deeply");
         object value = startEvent switch
         {
@@ -110,7 +111,7 @@ internal sealed class ConfigFileReader
             _ => startEvent,
         };
         if (!startEvent.Anchor.IsEmpty)
-            _anchors[startEvent.Anchor] = value;
+            _valuesByYamlAnchor[startEvent.Anchor] = value;
         return value;
     }
 
@@ -176,7 +177,7 @@ internal sealed class ConfigFileReader
             }
             else if (IsSecuritySection(section) && value is not Scalar { Value: "" })
             {
-                throw new SettingsException($"{_path}: {section} has the unrecognized key {key}; its keys are {SecurityKeys}");
+                throw new SettingsException($"{_path}: {section} has the unrecognized key {key}; its keys are {SecuritySectionKeys}");
             }
             else
             {
@@ -206,8 +207,8 @@ internal sealed class ConfigFileReader
         // one-member cluster.
         if (text.Length == 0 && name != "initial-cluster")
             return;
-        if (_values.Set(flag, text) is { } error)
-            throw new SettingsException($"{_path}: invalid value \"{UrlRedactor.Redact(text)}\" for {name}: {error}");
+        if (_values.SetOrGetError(flag, text) is { } error)
+            throw new SettingsException($"{_path}: invalid value \"{UrlRedactor.RedactAllUrls(text)}\" for {name}: {error}");
     }
 
     private static bool IsNull(Scalar value) => value is { Style: ScalarStyle.Plain, Value: "" or "~" or "null" or "Null" or "NULL" };

@@ -9,11 +9,11 @@ namespace RaftKv.Cli.Settings;
 internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default, string Help = "", params string[] Choices)
 {
     /// <summary>Whether etcd 3.5 has the flag with the prefix <c>experimental-</c>. Both names set the same value.</summary>
-    public bool WasExperimental { get; init; }
+    public bool HasExperimentalAlias { get; init; }
 
     /// <summary>The names that set it.</summary>
-    public string[] Names => WasExperimental ? [Name, "experimental-" + Name] : [Name];
+    public string[] NameAndAliases => HasExperimentalAlias ? [Name, "experimental-" + Name] : [Name];
 
     /// <summary>The environment variable for a flag's name.</summary>
-    public static string ToVariableName(string name) => "ETCD_" + name.ToUpperInvariant().Replace('-', '_');
+    public static string ToEnvironmentVariableName(string name) => "ETCD_" + name.ToUpperInvariant().Replace('-', '_');
 }

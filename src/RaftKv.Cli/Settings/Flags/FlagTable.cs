@@ -16,7 +16,7 @@ internal static class FlagTable
     /// <summary>All flags, by each of their names.</summary>
     public static IReadOnlyDictionary<string, FlagDefinition> FlagsByName { get; } = SupportedFlags.Concat(IgnoredFlags).Concat(DiscoveryFlags())
         .Append(new FlagDefinition("proxy", FlagKind.Text, "off"))
-        .SelectMany(flag => flag.Names.Select(name => (name, flag))).ToDictionary();
+        .SelectMany(flag => flag.NameAndAliases.Select(name => (name, flag))).ToDictionary();
 
     /// <summary>The discovery flags, which are unsupported. Ignoring them would make each member bootstrap its own cluster.</summary>
     public static IEnumerable<FlagDefinition> DiscoveryFlags() =>
@@ -78,7 +78,7 @@ internal static class FlagTable
         new("client-cert-allowed-cn", FlagKind.Text, "", "common names, one of which a client's certificate must have"),
         new("peer-cert-allowed-hostname", FlagKind.Text, "", "hosts, one of which a member's certificate must name"),
         new("peer-cert-allowed-cn", FlagKind.Text, "", "common names, one of which a member's certificate must have"),
-        new("peer-skip-client-san-verification", FlagKind.Switch, "false", "let members connect from any address") { WasExperimental = true },
+        new("peer-skip-client-san-verification", FlagKind.Switch, "false", "let members connect from any address") { HasExperimentalAlias = true },
         new("tls-min-version", FlagKind.Text, "TLS1.2", "TLS1.2 or TLS1.3"),
         new("tls-max-version", FlagKind.Text, "", "TLS1.2 or TLS1.3"),
         new("cipher-suites", FlagKind.Text, "", "cipher suites for TLS 1.2, separated by commas"),
@@ -183,7 +183,7 @@ internal static class FlagTable
     }
 
     private static IEnumerable<FlagDefinition> WithExperimentalAlias(params FlagDefinition[] flags) =>
-        flags.Select(flag => flag with { WasExperimental = true });
+        flags.Select(flag => flag with { HasExperimentalAlias = true });
 
     private static IEnumerable<FlagDefinition> CreateFlags(FlagKind kind, string help, params string[] names) =>
         names.Select(name => new FlagDefinition(name, kind, "", help));

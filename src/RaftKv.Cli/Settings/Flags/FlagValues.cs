@@ -38,11 +38,11 @@ internal sealed class FlagValues
     /// <summary>Reads an allow list. An empty result means that everything is allowed.</summary>
     public string[] GetAllowList(string name) => GetList(name).Contains("*") ? [] : GetList(name);
 
-    public string[] GetUrls(string name) => EtcdUrlParser.Split(GetText(name));
+    public string[] GetUrls(string name) => EtcdUrlParser.SplitIntoSortedUrls(GetText(name));
 
     /// <summary>Sets a flag.</summary>
     /// <returns>The error message in etcd's wording, or null if the value is valid.</returns>
-    public string? Set(FlagDefinition flag, string value)
+    public string? SetOrGetError(FlagDefinition flag, string value)
     {
         string? error = flag.Kind switch
         {
@@ -50,7 +50,7 @@ internal sealed class FlagValues
             FlagKind.Number when GoFlagParser.ParseInteger(value) is null => "parse error; write a whole number without a unit",
             FlagKind.Duration when GoFlagParser.ParseDuration(value) is null => "parse error; write a duration such as 500ms, 30s or 24h",
             FlagKind.Choice when !flag.Choices.Contains(value) => $"invalid value; write {string.Join(" or ", flag.Choices)}",
-            FlagKind.Urls => EtcdUrlParser.Validate(value) is { } urlError ? UrlRedactor.Redact(urlError) : null,
+            FlagKind.Urls => EtcdUrlParser.FindUrlListError(value) is { } urlError ? UrlRedactor.RedactAllUrls(urlError) : null,
             _ => null,
         };
         if (error is null)

@@ -12,7 +12,7 @@ internal static class MisspelledSettingDetector
     public const string PeerSection = "peer-transport-security";
 
     // Shorter names, such as cors, are one letter away from unrelated words.
-    private const int NameLengthMin = 7;
+    private const int CheckedNameLengthMin = 7;
 
     /// <exception cref="SettingsException">An ignored key or variable closely resembles such a setting, and that setting is not set.</exception>
     public static void ThrowIfMisspelled(FlagValues values)
@@ -22,11 +22,12 @@ internal static class MisspelledSettingDetector
         foreach ((string ignoredName, string reason) in values.IgnoredSettings)
         {
             string normalizedName = NormalizeSettingName(ignoredName);
-            if (Array.Find(names, name => IsSimilar(normalizedName, Normalize(name))) is { } intendedName)
+            if (Array.Find(names, name => IsWithinOneTypo(normalizedName, Normalize(name))) is { } intendedName)
             {
                 throw new SettingsException($"{ignoredName} would be ignored ({reason}), but looks like a "
                     + $"{(IsBackupFlag(intendedName) ? "backup" : "security")} setting; "
-                    + $"write {(IsVariable(ignoredName) ? FlagDefinition.ToVariableName(intendedName) : intendedName)}, or remove it");
+                    + $"write {(IsEnvironmentVariableName(ignoredName) ? FlagDefinition.ToEnvironmentVariableName(intendedName) : intendedName)}, "
+                    + "or remove it");
             }
         }
     }
@@ -36,7 +37,7 @@ internal static class MisspelledSettingDetector
     public static void ThrowIfBackupKeyIgnored(FlagValues values, IDictionary environment)
     {
         IEnumerable<string> variables = environment.Keys.OfType<string>()
-            .Where(name => IsVariable(name) && !string.IsNullOrWhiteSpace(environment[name] as string)).Order();
+            .Where(name => IsEnvironmentVariableName(name) && !string.IsNullOrWhiteSpace(environment[name] as string)).Order();
         string[] ignoredNames = [.. variables, .. values.IgnoredSettings.Select(static setting => setting.Name)];
         foreach (string flag in ((string[])[BackupKeyFileOptions.CurrentKeyFlag, BackupKeyFileOptions.PreviousKeyFlag]).Where(
             flag => values.GetTextOrNull(flag) is null))
@@ -44,34 +45,34 @@ internal static class MisspelledSettingDetector
             string expectedName = Normalize(flag);
             if (Array.Find(
                 ignoredNames, name => NormalizeSettingName(name) is var actualName
-                    && (IsSimilar(actualName, expectedName) || IsSimilar($"{actualName}FILE", expectedName)))
+                    && (IsWithinOneTypo(actualName, expectedName) || IsWithinOneTypo($"{actualName}FILE", expectedName)))
                 is { } misspelledName)
             {
                 throw new SettingsException(
                     $"{misspelledName} would be ignored, because the server reads backup encryption keys only from files that its "
                     + "settings name; put the key in a file and give its path as "
-                    + (values.ConfigFilePath is { } path ? $"{flag} in {path}" : $"--{flag} or {FlagDefinition.ToVariableName(flag)}"));
+                    + (values.ConfigFilePath is { } path ? $"{flag} in {path}" : $"--{flag} or {FlagDefinition.ToEnvironmentVariableName(flag)}"));
             }
         }
     }
 
-    private static bool IsVariable(string name) =>
+    private static bool IsEnvironmentVariableName(string name) =>
         name.StartsWith("ETCD_", StringComparison.Ordinal) || name.StartsWith("RAFTKV_", StringComparison.OrdinalIgnoreCase);
 
-    private static string NormalizeSettingName(string name) => Normalize(IsVariable(name) ? name.Split('_', 2)[1] : name);
+    private static string NormalizeSettingName(string name) => Normalize(IsEnvironmentVariableName(name) ? name.Split('_', 2)[1] : name);
 
     private static bool IsBackupFlag(string name) => name.Split('-')[0] is "backup" or "restore";
 
     private static string Normalize(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
 
     // Whether the names differ by at most one added, missing or wrong letter, or by two swapped letters.
-    private static bool IsSimilar(string actualName, string name)
+    private static bool IsWithinOneTypo(string actualName, string name)
     {
         int commonPrefixLength = actualName.AsSpan().CommonPrefixLength(name);
         (string left, string right) = (actualName[commonPrefixLength..], name[commonPrefixLength..]);
         while (left.Length > 0 && right.Length > 0 && left[^1] == right[^1])
             (left, right) = (left[..^1], right[..^1]);
-        return name.Length >= NameLengthMin
+        return name.Length >= CheckedNameLengthMin
             && ((left.Length <= 1 && right.Length <= 1) || (left is [var first, var second] && right == $"{second}{first}"));
     }
 }

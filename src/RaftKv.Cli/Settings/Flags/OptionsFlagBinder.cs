@@ -9,11 +9,11 @@ internal static class OptionsFlagBinder<[DynamicallyAccessedMembers(DynamicallyA
     where T : class, new()
 {
     private static IEnumerable<SettingDescriptor> Descriptors =>
-        SettingTable<T>.Descriptors.Where(static descriptor => descriptor.Attribute.CommandLineFlag is not null);
+        OptionsPropertyTable<T>.Descriptors.Where(static descriptor => descriptor.Attribute.CommandLineFlag is not null);
 
     public static IEnumerable<FlagDefinition> FlagDefinitions => Descriptors.Select(static descriptor =>
     {
-        (FlagKind kind, string defaultValue) = Describe(descriptor.Property.GetValue(new T()));
+        (FlagKind kind, string defaultValue) = GetKindAndDefaultText(descriptor.Property.GetValue(new T()));
         return new FlagDefinition(descriptor.Attribute.CommandLineFlag!, kind, defaultValue, descriptor.Attribute.HelpText);
     });
 
@@ -37,7 +37,7 @@ internal static class OptionsFlagBinder<[DynamicallyAccessedMembers(DynamicallyA
         return options;
     }
 
-    private static (FlagKind, string) Describe(object? defaultValue) => defaultValue switch
+    private static (FlagKind, string) GetKindAndDefaultText(object? defaultValue) => defaultValue switch
     {
         bool isOn => (FlagKind.Switch, isOn ? "true" : "false"),
         int or long => (FlagKind.Number, $"{defaultValue}"),

@@ -30,8 +30,8 @@ internal static class SettingsReader
         {
             if (name == FlagTable.FlagsByName[name].Name && values.IsSet(name))
                 fileValues.IgnoredSettings.Add(($"--{name}", "only the configuration file is used"));
-            if (ReadVariable(environment, FlagDefinition.ToVariableName(name)).Length > 0)
-                fileValues.IgnoredSettings.Add((FlagDefinition.ToVariableName(name), "only the configuration file is used"));
+            if (ReadVariable(environment, FlagDefinition.ToEnvironmentVariableName(name)).Length > 0)
+                fileValues.IgnoredSettings.Add((FlagDefinition.ToEnvironmentVariableName(name), "only the configuration file is used"));
         }
         MisspelledSettingDetector.ThrowIfBackupKeyIgnored(fileValues, environment);
         return fileValues;
@@ -56,7 +56,7 @@ internal static class SettingsReader
                 value = args[index];
             if (value is null)
                 throw new UsageException($"flag needs an argument: -{parts[0]}");
-            if (values.Set(flag, value) is { } error)
+            if (values.SetOrGetError(flag, value) is { } error)
             {
                 throw new UsageException(flag.Kind == FlagKind.Switch
                     ? $"invalid boolean value \"{SecretRedactor.Redact(value)}\" for -{parts[0]}: {error}"
@@ -72,7 +72,7 @@ internal static class SettingsReader
     private static void ReadEnvironment(IDictionary environment, FlagValues values)
     {
         Dictionary<string, FlagDefinition> flags = FlagTable.FlagsByName.ToDictionary(
-            pair => FlagDefinition.ToVariableName(pair.Key), pair => pair.Value);
+            pair => FlagDefinition.ToEnvironmentVariableName(pair.Key), pair => pair.Value);
         HashSet<FlagDefinition> commandLineFlags = [.. flags.Values.Where(flag => values.IsSet(flag.Name))];
         foreach (string name in environment.Keys.OfType<string>().Where(name => name.StartsWith("ETCD_", StringComparison.Ordinal)).Order())
         {
@@ -89,7 +89,7 @@ internal static class SettingsReader
                     $"conflicting environment variable \"{name}\" is shadowed by corresponding command-line flag "
                     + "(either unset environment variable or disable flag)");
             }
-            else if (values.Set(flag, value) is { } error)
+            else if (values.SetOrGetError(flag, value) is { } error)
             {
                 throw new SettingsException($"invalid value \"{SecretRedactor.Redact(value)}\" for {name}: {error}");
             }
@@ -100,11 +100,11 @@ internal static class SettingsReader
     // here.
     private static void RecordMisprefixedVariables(IDictionary environment, FlagValues values)
     {
-        HashSet<string> variables = [.. FlagTable.FlagsByName.Keys.Select(FlagDefinition.ToVariableName)];
+        HashSet<string> variables = [.. FlagTable.FlagsByName.Keys.Select(FlagDefinition.ToEnvironmentVariableName)];
         foreach (string name in environment.Keys.OfType<string>().Where(name => ReadVariable(environment, name).Length > 0).Order())
         {
             if (name.ToUpperInvariant().Split('_', StringSplitOptions.RemoveEmptyEntries) is ["RAFTKV", .. var words]
-                && variables.Contains(FlagDefinition.ToVariableName(string.Join('-', words))))
+                && variables.Contains(FlagDefinition.ToEnvironmentVariableName(string.Join('-', words))))
             {
                 values.IgnoredSettings.Add((name, "the server's variables begin with ETCD_"));
             }

@@ -37,7 +37,8 @@ internal sealed class EtcdCertificateValidator
     {
         try
         {
-            return CheckRevocation(peer) ?? (peer.WasDialed ? null : CheckAllowedNames(peer.Certificates[0])) ?? CheckAddress(peer);
+            return FindRevocationError(peer)
+                ?? (peer.WasDialed ? null : FindDisallowedNameError(peer.Certificates[0])) ?? FindAddressMismatchError(peer);
         }
         catch (Exception e) when (e is IOException or CryptographicException or ArgumentException)
         {
@@ -69,13 +70,13 @@ internal sealed class EtcdCertificateValidator
     }
 
     // The root is skipped, because a CA's list covers only the certificates that it issued.
-    private string? CheckRevocation(TlsPeer peer) =>
+    private string? FindRevocationError(TlsPeer peer) =>
         FindRevokedSerials(
             peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(certificate => certificate.SerialNumber)) is [var serial, ..]
             ? $"certificate serial {serial} revoked"
             : null;
 
-    private string? CheckAllowedNames(X509Certificate2 certificate)
+    private string? FindDisallowedNameError(X509Certificate2 certificate)
     {
         const string CommonNameOid = "2.5.4.3";
         string? name = certificate.SubjectName.EnumerateRelativeDistinguishedNames()
@@ -87,7 +88,7 @@ internal sealed class EtcdCertificateValidator
             : null;
     }
 
-    private string? CheckAddress(TlsPeer peer)
+    private string? FindAddressMismatchError(TlsPeer peer)
     {
         X509Certificate2 certificate = peer.Certificates[0];
         if (!(peer.WasDialed ? VerifiesServerHost : VerifiesClientHost)
@@ -111,7 +112,7 @@ internal sealed class EtcdCertificateValidator
     private static bool MatchesAddress(X509Certificate2 certificate, string[] hosts, IPAddress address) =>
         MatchesHost(certificate, address.ToString())
         || hosts.Any(host => !host.StartsWith('*') && TryDnsCheck(() => Dns.GetHostAddresses(host).Contains(address)))
-        || (hosts.Length > 0 && ReverseDns.GetNames(address).Any(name => hosts.Any(host => MatchesHostPattern(host, name))));
+        || (hosts.Length > 0 && ReverseDnsResolver.GetNames(address).Any(name => hosts.Any(host => MatchesHostPattern(host, name))));
 
     // As in etcd, a wildcard covers any number of labels here: *.etcd.svc covers etcd-0.peers.etcd.svc.
     private static bool MatchesHostPattern(string host, string name) => host.StartsWith("*.", StringComparison.Ordinal)

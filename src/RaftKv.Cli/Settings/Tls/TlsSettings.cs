@@ -19,12 +19,12 @@ internal sealed class TlsSettings
 
     private readonly FlagValues _values;
     private readonly string _dataDirectory;
-    private readonly TlsAlgorithms _algorithms;
+    private readonly TlsVersionsAndCiphers _algorithms;
 
     /// <exception cref="SettingsException">The flags contradict each other.</exception>
     public TlsSettings(FlagValues values, string dataDirectory)
     {
-        (_values, _dataDirectory, _algorithms) = (values, dataDirectory, TlsAlgorithms.Read(values));
+        (_values, _dataDirectory, _algorithms) = (values, dataDirectory, TlsVersionsAndCiphers.Read(values));
         ValidateFlags(ClientFlagPrefix, ClientRestrictionFlags);
         ValidateFlags(PeerFlagPrefix, PeerRestrictionFlags);
         if (CertificateFiles(PeerFlagPrefix) is not null && values.GetTextOrNull("peer-trusted-ca-file") is null)
@@ -34,12 +34,12 @@ internal sealed class TlsSettings
     }
 
     /// <summary>Restrictions that do not apply to a listener, because its URL has no TLS.</summary>
-    public IEnumerable<(string Name, string Reason)> UnenforcedRestrictions =>
-        [.. FindUnenforcedRestrictions("listen-client-urls", [.. ClientRestrictionFlags, "trusted-ca-file"]),
-            .. FindUnenforcedRestrictions("listen-peer-urls", PeerRestrictionFlags)];
+    public IEnumerable<(string Name, string Reason)> RestrictionsIgnoredWithoutTls =>
+        [.. FindIgnoredRestrictions("listen-client-urls", [.. ClientRestrictionFlags, "trusted-ca-file"]),
+            .. FindIgnoredRestrictions("listen-peer-urls", PeerRestrictionFlags)];
 
     /// <summary>The certificates for clients; null when they are served without TLS.</summary>
-    public EtcdTls? ForClients()
+    public EtcdTls? CreateTlsForClients()
     {
         if (SecureUrls(ClientFlagPrefix).Length == 0)
             return null;
@@ -63,7 +63,7 @@ internal sealed class TlsSettings
     /// The certificates for peer connections, or null if there are none. A member that listens without TLS still uses them to dial members with TLS.
     /// </summary>
     /// <exception cref="RaftKvException">The files cannot be used.</exception>
-    public ICertificateSource? ForPeers(PeerUrlResolver urlResolver, ILogger logger)
+    public ICertificateSource? CreatePeerCertificateSource(PeerUrlResolver urlResolver, ILogger logger)
     {
         // Check that the files exist, because configuration templates often name them even when TLS is off.
         bool canDial = CertificateFiles(PeerFlagPrefix) is var (certificate, key)
@@ -100,7 +100,7 @@ internal sealed class TlsSettings
             throw new SettingsException($"--{flag} needs --{flagPrefix}trusted-ca-file, with the CA certificates to verify against");
     }
 
-    private IEnumerable<(string, string)> FindUnenforcedRestrictions(string listeners, string[] restrictions) =>
+    private IEnumerable<(string, string)> FindIgnoredRestrictions(string listeners, string[] restrictions) =>
         from url in _values.GetUrls(listeners).Where(url => !EtcdUrlParser.IsSecure(url))
         from flag in restrictions.Where(IsEnabled)
         select ($"--{flag}", $"{url} has no TLS, so no certificate is checked there");
@@ -123,7 +123,7 @@ internal sealed class TlsSettings
             ? (certificate, key)
             : null;
 
-    private (string Certificate, string Key) GetOrCreateSelfSignedFiles(string flagPrefix, string folder) => SelfSignedCertificate.GetOrCreate(
+    private (string Certificate, string Key) GetOrCreateSelfSignedFiles(string flagPrefix, string folder) => SelfSignedCertificateFiles.GetOrCreate(
         Path.Combine(_dataDirectory, "fixtures", folder), flagPrefix == PeerFlagPrefix ? _values.GetUrls("listen-peer-urls") : SecureUrls(flagPrefix),
         _values.GetNumber("self-signed-cert-validity"));
 
@@ -135,8 +135,8 @@ internal sealed class TlsSettings
 
         public TransportCertificates CurrentForDialing() => DialingSource.Current();
 
-        public bool RequiresTlsTo(EndPoint address) => UrlResolver.RequiresTlsTo(address);
+        public bool RequiresTlsTo(EndPoint address) => UrlResolver.RequiresTlsToDial(address);
 
-        public bool RequiresTlsAt(EndPoint listener) => UrlResolver.RequiresTlsAt(listener);
+        public bool RequiresTlsAt(EndPoint listener) => UrlResolver.RequiresTlsOnListener(listener);
     }
 }

@@ -8,16 +8,16 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport transport)
 {
-    private const int DigestsMax = 8;
+    private const int RetainedDigestsMax = 8;
 
     // A digest without a verdict is resent with exponential backoff between these bounds, and then abandoned.
-    private const int BackoffTicksMin = 10;
-    private const int BackoffTicksMax = 160;
+    private const int ResendBackoffTicksMin = 10;
+    private const int ResendBackoffTicksMax = 160;
 
     private readonly List<AttestedInput> _digests = [];
     private AttestedInput? _unconfirmedDigest;
     private long _resendAtTick;
-    private int _backoffTicks;
+    private int _resendBackoffTicks;
 
     // The start of the next slice, if all slices from the beginning of the state have matched. Null after a gap.
     private ReadOnlyMemory<byte>? _nextUnverifiedSliceStart;
@@ -26,14 +26,14 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
     public AttestedInput? DivergedSlice { get; private set; }
 
     /// <summary>Whether consecutive slices that cover the whole state have matched.</summary>
-    public bool IsFullyVerified { get; private set; }
+    public bool HasWholeStateMatched { get; private set; }
 
     public void Add(AttestedInput localDigest, NodeId leader, long nowTick)
     {
         _digests.Add(localDigest);
-        if (_digests.Count > DigestsMax)
+        if (_digests.Count > RetainedDigestsMax)
             _digests.RemoveAt(0);
-        (_unconfirmedDigest, _backoffTicks, _resendAtTick) = (localDigest, BackoffTicksMin, nowTick + BackoffTicksMin);
+        (_unconfirmedDigest, _resendBackoffTicks, _resendAtTick) = (localDigest, ResendBackoffTicksMin, nowTick + ResendBackoffTicksMin);
         SendToLeader(localDigest, leader);
     }
 
@@ -42,9 +42,9 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
         if (_unconfirmedDigest is not { } localDigest || nowTick < _resendAtTick)
             return;
         SendToLeader(localDigest, leader);
-        _backoffTicks *= 2;
-        _resendAtTick = nowTick + _backoffTicks;
-        if (_backoffTicks > BackoffTicksMax)
+        _resendBackoffTicks *= 2;
+        _resendAtTick = nowTick + _resendBackoffTicks;
+        if (_resendBackoffTicks > ResendBackoffTicksMax)
             _unconfirmedDigest = null;
     }
 
@@ -71,7 +71,7 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
             _nextUnverifiedSliceStart = localDigest.Next;
         else
             _nextUnverifiedSliceStart = null;
-        IsFullyVerified |= _nextUnverifiedSliceStart is { IsEmpty: true };
+        HasWholeStateMatched |= _nextUnverifiedSliceStart is { IsEmpty: true };
         return true;
     }
 

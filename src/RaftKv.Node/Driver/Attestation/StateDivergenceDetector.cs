@@ -10,16 +10,16 @@ namespace RaftKv.Node.Driver;
 internal sealed class StateDivergenceDetector
 {
     private readonly DriverContext _context;
-    private readonly DigestRoundCoordinator _roundCoordinator;
+    private readonly StateDigestCoordinator _roundCoordinator;
     private readonly LocalDigestVerifier _digestVerifier;
-    private int _rebuildCount;
+    private int _rebuildsSinceLastMatch;
 
     public StateDivergenceDetector(DriverContext context, Configuration initialConfiguration)
     {
         _context = context;
-        _roundCoordinator = new DigestRoundCoordinator(context.Options, context.Transport, context.Observer);
+        _roundCoordinator = new StateDigestCoordinator(context.Options, context.Transport, context.Observer);
         _digestVerifier = new LocalDigestVerifier(context.Options, context.Transport);
-        _rebuildCount = context.Options.Rebuilds;
+        _rebuildsSinceLastMatch = context.Options.Rebuilds;
         SetConfiguration(initialConfiguration);
     }
 
@@ -30,13 +30,13 @@ internal sealed class StateDivergenceDetector
     public StorageCorruptException? CorruptionError { get; set; }
 
     /// <summary>Whether the state has diverged or is damaged, so that no request may be served from it.</summary>
-    public bool IsStateUntrusted => DivergedSlice is not null || CorruptionError is not null;
+    public bool IsStateDivergedOrCorrupt => DivergedSlice is not null || CorruptionError is not null;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
-    public bool IsDisputed => _roundCoordinator.IsDisputed;
+    public bool StatesDifferWithoutMajority => _roundCoordinator.StatesDifferWithoutMajority;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's.</summary>
-    public int RebuildCount => _rebuildCount;
+    public int RebuildsSinceLastMatch => _rebuildsSinceLastMatch;
 
     public void SetConfiguration(Configuration configuration) => _roundCoordinator.SetConfiguration(configuration);
 
@@ -79,9 +79,9 @@ internal sealed class StateDivergenceDetector
             _context.Observer.StateConfirmed(position);
         else if (wasConsistent && DivergedSlice is { } slice)
             _context.Observer.StateDiverged(slice.Position, DescribeSlice(slice));
-        if (_rebuildCount == 0 || !_digestVerifier.IsFullyVerified)
+        if (_rebuildsSinceLastMatch == 0 || !_digestVerifier.HasWholeStateMatched)
             return;
-        _rebuildCount = 0;
+        _rebuildsSinceLastMatch = 0;
         _context.LogSink.Trust();
     }
 

@@ -15,7 +15,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     // longer than a pod with a failing liveness probe runs.
     private const int StableAfterElectionTimeouts = 180;
 
-    private readonly Dictionary<NodeId, MemberReport> _reports = [];
+    private readonly Dictionary<NodeId, MemberStatusReport> _reports = [];
     private readonly Dictionary<NodeId, long> _eligibleSinceTick = [];
     private readonly Dictionary<NodeId, long> _stoppingSinceTick = [];
     private readonly Dictionary<NodeId, long> _behindSinceTick = [];
@@ -26,7 +26,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private readonly Dictionary<NodeId, long> _stableTicksBeforeTerm = [];
 
     // The zones in which a long-running voter has recently shut down, each with its number of voters before that.
-    private readonly Dictionary<string, (int Voters, long Tick)> _vacatedZones = [];
+    private readonly Dictionary<string, (int Voters, long Tick)> _zonesWithStoppedVoter = [];
     private long? _firstTick;
 
     // The commit index of one to two election timeouts ago. A member below it counts as behind. _nextCaughtUpThreshold holds its replacement.
@@ -36,20 +36,20 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private long StableAfterTicks => (long)StableAfterElectionTimeouts * options.ElectionTicks;
 
     /// <summary>Returns a member's latest report, or null.</summary>
-    public MemberReport? ReportOf(NodeId member) => _reports.GetValueOrDefault(member);
+    public MemberStatusReport? LatestReportOf(NodeId member) => _reports.GetValueOrDefault(member);
 
     /// <summary>
     /// Records a member's report. A shutdown is never undone, so a report of the same session with an earlier phase is stale and ignored.
     /// </summary>
-    public void RecordReport(NodeId member, MemberReport report)
+    public void RecordReport(NodeId member, MemberStatusReport report)
     {
-        if (ReportOf(member) is { } previousReport && previousReport.SessionId != report.SessionId)
+        if (LatestReportOf(member) is { } previousReport && previousReport.SessionId != report.SessionId)
         {
             Forget(member);
             if (!previousReport.IsShuttingDown)
                 _crashedMembers.Add(member);
         }
-        if (ShutdownPhase(report) >= ShutdownPhase(ReportOf(member)))
+        if (ShutdownPhase(report) >= ShutdownPhase(LatestReportOf(member)))
             _reports[member] = report;
     }
 
@@ -74,22 +74,22 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             new(status.Self, PeerState.Replicate, status.Last.Index, default, 0, 0, Active: true, status.Formats) { HasAnswered = true };
         MemberHealth[] members = [.. status.Peers.Append(localStatus).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
             .Select(peer => AssessMember(peer, configuration, nowTick))];
-        TrackVacatedZones(members, nowTick);
+        TrackZonesWithStoppedVoter(members, nowTick);
         return members;
     }
 
-    private void TrackVacatedZones(MemberHealth[] members, long nowTick)
+    private void TrackZonesWithStoppedVoter(MemberHealth[] members, long nowTick)
     {
         foreach (MemberHealth member in members)
         {
-            if (member is { HasVote: true, IsStopping: true, Zone: { } zone } && member.UptimeTicks >= StableAfterTicks)
-                _vacatedZones.TryAdd(zone, (members.Count(other => other.HasVote && other.Zone == zone), nowTick));
+            if (member is { HasVote: true, IsStopping: true, Zone: { } zone } && member.LeaderContactTicks >= StableAfterTicks)
+                _zonesWithStoppedVoter.TryAdd(zone, (members.Count(other => other.HasVote && other.Zone == zone), nowTick));
         }
-        foreach ((string zone, (int voterCount, long tick)) in _vacatedZones)
+        foreach ((string zone, (int voterCount, long tick)) in _zonesWithStoppedVoter)
         {
             int remainingVoterCount = members.Count(member => member is { HasVote: true, IsStopping: false } && member.Zone == zone);
             if (remainingVoterCount >= voterCount || nowTick - tick > StableAfterTicks)
-                _vacatedZones.Remove(zone);
+                _zonesWithStoppedVoter.Remove(zone);
         }
     }
 
@@ -105,12 +105,12 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
 
     private MemberHealth AssessMember(PeerStatus peer, Configuration configuration, long nowTick)
     {
-        MemberReport? report = ReportOf(peer.Peer);
+        MemberStatusReport? report = LatestReportOf(peer.Peer);
         bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _caughtUpThreshold);
         bool isEligible = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
             && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
             && peer.Formats?.Covers(configuration.Format) == true;
-        long? eligibleTicks = TrackDuration(_eligibleSinceTick, peer.Peer, isEligible, nowTick);
+        long? eligibleTicks = TrackConditionTicks(_eligibleSinceTick, peer.Peer, isEligible, nowTick);
         long uptimeTicks = (long)(report?.UptimeInElectionTimeouts ?? 0) * options.ElectionTicks;
         long stableTicks = UpdateStableTicks(peer.Peer, eligibleTicks, uptimeTicks, nowTick);
         if (stableTicks >= StableAfterTicks)
@@ -121,25 +121,25 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             UnreachableTicks = peer.SilentTicks,
             IsUnreachable = peer.SilentTicks >= (peer.HasAnswered ? 2 : 1) * options.ElectionTicks,
             IsBehind = isBehind,
-            BehindTicks = TrackDuration(_behindSinceTick, peer.Peer, isBehind, nowTick) ?? 0,
+            BehindTicks = TrackConditionTicks(_behindSinceTick, peer.Peer, isBehind, nowTick) ?? 0,
             IsStopping = report is { IsShuttingDown: true },
             IsDraining = report is { IsDraining: true },
-            StoppingTicks = TrackDuration(_stoppingSinceTick, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
+            StoppingTicks = TrackConditionTicks(_stoppingSinceTick, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
             MayExit = _membersAllowedToExit.Contains(peer.Peer),
             // Only a member that is responding right now may be promoted.
             TicksEligibleAsVoter = peer.SilentTicks <= 2 * options.HeartbeatTicks ? eligibleTicks : null,
-            IsStable = stableTicks >= StableAfterTicks,
-            StableTicks = stableTicks,
-            UptimeTicks = Math.Max(uptimeTicks, stableTicks),
-            HasCrashed = _crashedMembers.Contains(peer.Peer),
-            IsInVacatedZone = report?.Zone is { } zone && _vacatedZones.ContainsKey(zone),
+            IsStablyEligibleAsVoter = stableTicks >= StableAfterTicks,
+            TicksEligibleAcrossTerms = stableTicks,
+            LeaderContactTicks = Math.Max(uptimeTicks, stableTicks),
+            HasCrashedRecently = _crashedMembers.Contains(peer.Peer),
+            IsInZoneWithStoppedVoter = report?.Zone is { } zone && _zonesWithStoppedVoter.ContainsKey(zone),
             Zone = report?.Zone,
             PodOrdinal = report?.PodOrdinal,
         };
     }
 
     // Returns for how many ticks a condition has held without interruption, or null if it does not hold.
-    private static long? TrackDuration(Dictionary<NodeId, long> startTickByMember, NodeId member, bool condition, long nowTick)
+    private static long? TrackConditionTicks(Dictionary<NodeId, long> startTickByMember, NodeId member, bool condition, long nowTick)
     {
         if (!condition)
         {
@@ -150,7 +150,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         return nowTick - startTickByMember[member];
     }
 
-    private static int ShutdownPhase(MemberReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;
+    private static int ShutdownPhase(MemberStatusReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;
 
     private void Forget(NodeId member)
     {

@@ -14,8 +14,8 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
 
     private readonly NodeDriverOptions _options = context.Options;
     private readonly FailureDetector _detector = new(context.Options, context.Core.Commit);
-    private readonly Dictionary<NodeId, (LeaderReport Report, long Tick)> _sentReports = [];
-    private readonly MembershipRules? _rules = context.Options.Voters == 0 ? null : new MembershipRules(
+    private readonly Dictionary<NodeId, (LeaderHealthReport Report, long Tick)> _sentReports = [];
+    private readonly AutopilotSettings? _rules = context.Options.Voters == 0 ? null : new AutopilotSettings(
         context.Options.Voters, PromoteAfterTicks: context.Options.ElectionTicks, context.Options.ReplaceVoterTicks,
         context.Options.RemoveMemberTicks);
 
@@ -25,10 +25,10 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     public Term Term { get; } = context.Core.Term;
 
     /// <summary>The leader's report to itself. Null before the first assessment.</summary>
-    public LeaderReport? LocalReport { get; private set; }
+    public LeaderHealthReport? ReportToSelf { get; private set; }
 
     /// <summary>Records a member's report. The response is sent after the next assessment.</summary>
-    public void RecordReport(NodeId member, MemberReport report)
+    public void RecordReport(NodeId member, MemberStatusReport report)
     {
         _detector.RecordReport(member, report);
         _sentReports.Remove(member);
@@ -37,7 +37,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     }
 
     /// <param name="localReport">The leader's own member report.</param>
-    public void Tick(MemberReport localReport)
+    public void Tick(MemberStatusReport localReport)
     {
         // With manual membership, assess only twice per election timeout, because a host may lead thousands of groups.
         if (_rules is null && _health is not null && context.State.CurrentTick < _nextAssessmentTick)
@@ -49,8 +49,8 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
         bool isConfigStable = status.Commit >= status.ConfigurationIndex && !status.Configuration.IsJoint;
         UpdateHealth(members, status);
         SendReports(members, status.Configuration, isConfigStable);
-        if (_rules is not null && isConfigStable && leadershipTransfer.Target == NodeId.None
-            && MembershipPolicy.Decide(members, _rules) is { } decision)
+        if (_rules is not null && isConfigStable && leadershipTransfer.CurrentAttemptTarget == NodeId.None
+            && AutopilotMembershipPolicy.Decide(members, _rules) is { } decision)
             Execute(decision, status.Configuration);
     }
 
@@ -71,11 +71,11 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     {
         foreach (NodeId removedMember in _sentReports.Keys.Where(member => !configuration.IsMember(member)).ToArray())
             _sentReports.Remove(removedMember);
-        bool hasVoterVacancy = _rules is not null && (configuration.IsJoint || MembershipPolicy.NeedsAnotherVoter(members, _rules));
-        bool hasNoReplacementVoter = _rules is not null && !configuration.IsJoint && !MembershipPolicy.HasReplacementVoter(members, _rules);
-        bool isQuorumSafe = _rules is not null && isConfigStable && MembershipPolicy.HasHealthyQuorum(members);
+        bool hasVoterVacancy = _rules is not null && (configuration.IsJoint || AutopilotMembershipPolicy.NeedsAnotherVoter(members, _rules));
+        bool hasNoReplacementVoter = _rules is not null && !configuration.IsJoint && !AutopilotMembershipPolicy.CanEverReplaceVoter(members, _rules);
+        bool isQuorumSafe = _rules is not null && isConfigStable && AutopilotMembershipPolicy.HasHealthyQuorum(members);
         bool areVotersFinal = _rules is null
-            || (isConfigStable && (hasNoReplacementVoter || (isQuorumSafe && !MembershipPolicy.CanReplaceVoter(members, _rules))));
+            || (isConfigStable && (hasNoReplacementVoter || (isQuorumSafe && !AutopilotMembershipPolicy.CanReplaceVoterSoon(members, _rules))));
         bool isLeaderLeaving = members.Any(member => member is { IsLeader: true, IsStopping: true })
             && members.Any(member => member.TicksEligibleAsVoter is not null);
         Configuration committedConfiguration = context.Core.ConfigurationAt(context.Core.Commit);
@@ -83,16 +83,16 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
         {
             bool mayExit = member is { IsStopping: true, IsDraining: false }
                 && (areVotersFinal || (!member.HasVote && !committedConfiguration.IsVoter(member.Id)));
-            mayExit &= !member.IsLeader || _rules is null || !MembershipPolicy.HasStoppingLearner(members);
+            mayExit &= !member.IsLeader || _rules is null || !AutopilotMembershipPolicy.HasStoppingLearner(members);
             bool isSpareLearner = _rules is null || (member is { HasVote: false, TicksEligibleAsVoter: not null } && !hasVoterVacancy);
-            LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.SessionId ?? 0, mayExit, isSpareLearner, _health)
+            LeaderHealthReport report = new(Term, _detector.LatestReportOf(member.Id)?.SessionId ?? 0, mayExit, isSpareLearner, _health)
             {
                 HasQuorumWithoutMember = member.IsStopping && isQuorumSafe,
                 HasNoReplacementVoter = hasNoReplacementVoter,
                 IsLeaderLeaving = isLeaderLeaving,
             };
             if (member.IsLeader)
-                LocalReport = report;
+                ReportToSelf = report;
             else
                 Send(member.Id, report);
             if (mayExit)
@@ -100,37 +100,37 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
         }
     }
 
-    private void Send(NodeId member, LeaderReport report)
+    private void Send(NodeId member, LeaderHealthReport report)
     {
-        if (_sentReports.TryGetValue(member, out (LeaderReport Report, long Tick) lastSent) && lastSent.Report == report
+        if (_sentReports.TryGetValue(member, out (LeaderHealthReport Report, long Tick) lastSent) && lastSent.Report == report
             && context.State.CurrentTick - lastSent.Tick < ResendAfterElectionTimeouts * _options.ElectionTicks)
         {
             return;
         }
         _sentReports[member] = (report, context.State.CurrentTick);
-        context.Transport.SendDatagram(member, ReportHeardInput.ChannelOf(_options.Group), report.Encode());
+        context.Transport.SendDatagram(member, ReportHeardInput.DatagramChannelOf(_options.Group), report.Encode());
     }
 
     // If the core rejects the decision, the next tick decides again.
     private void Execute(MembershipDecision decision, Configuration configuration)
     {
-        if (!decision.MembersToRemove.All(member => TryRecordRemoval(member, configuration)))
+        if (!decision.MembersToRemove.All(member => TryProposeRemovalRecord(member, configuration)))
             return;
-        bool isAccepted = decision.NextLeader != NodeId.None
-            ? leadershipTransfer.AttemptTransfer(context.Core, decision.NextLeader)
+        bool isAccepted = decision.LeadershipTransferTarget != NodeId.None
+            ? leadershipTransfer.AttemptTransfer(context.Core, decision.LeadershipTransferTarget)
             : context.Core.ChangeMembership(decision.ToMemberChanges()).Status == ChangeStatus.Appended;
         if (isAccepted)
             context.Observer.MembershipDecided(decision.Description);
     }
 
     // The record precedes the change in the log, so no removal can be committed without it.
-    private bool TryRecordRemoval(NodeId member, Configuration configuration)
+    private bool TryProposeRemovalRecord(NodeId member, Configuration configuration)
     {
         if (_options.CreateMemberRemovalCommand?.Invoke(member, configuration.AddressOf(member), configuration.Format.Machine) is not { } command)
             return true;
-        Memory<byte> envelope = CommandEnvelope.CopyPayload(command, new byte[CommandEnvelope.HeaderBytes + command.Length]);
+        Memory<byte> envelope = CommandEnvelopeCodec.CopyPayloadAfterHeader(command, new byte[CommandEnvelopeCodec.HeaderBytes + command.Length]);
         // No caller waits for the result.
-        CommandEnvelope.WriteHeader(envelope.Span, NodeId.None, sessionId: 0, requestId: 0);
+        CommandEnvelopeCodec.WriteHeader(envelope.Span, NodeId.None, sessionId: 0, requestId: 0);
         return context.Core.Propose(requestId: 0, envelope).Status == ProposeStatus.Appended;
     }
 }

@@ -11,43 +11,44 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
 {
     private readonly NodeDriverOptions _options = context.Options;
     private LeaderAutopilot? _leaderAutopilot;
-    private LeaderReport? _lastReport;
+    private LeaderHealthReport? _lastLeaderReport;
     private bool _isDraining;
     private bool _isStopping;
-    private bool _mayExit;
+    private bool _isExitAllowedByLeader;
 
     // The first and the last tick of the current period in which leaders' reports have arrived regularly.
-    private (long Since, long Last)? _leaderContactTicks;
+    private (long Since, long Last)? _leaderContactPeriod;
 
     // The learners that existed when a leader last reported that none could be promoted. The list outlives that leader: after a shutdown of the whole
     // cluster, the last voter must not wait for learners that have exited.
     private NodeId[]? _leavingLearners;
 
     /// <summary>The cluster's health, or null until the current leader has reported it.</summary>
-    public ClusterHealth? Health => CurrentReport?.Health;
+    public ClusterHealth? Health => CurrentTermLeaderReport?.Health;
 
     /// <summary>Whether this member is a spare, which means that no promotion to voter is pending. Always true with manual membership.</summary>
     public bool IsSpareLearner => !HasAutomaticMembership || ReportForThisSession is { IsSpareLearner: true };
 
     /// <summary>Whether a leader has allowed this member to stop, because it is not a voter or no other member can replace it as a voter.</summary>
-    public bool MayExit => !HasAutomaticMembership || _mayExit;
+    public bool IsExitAllowedByLeader => !HasAutomaticMembership || _isExitAllowedByLeader;
 
     /// <summary>Whether this member's exit may cost the cluster its quorum, and waiting for a replacement could prevent that.</summary>
     /// <remarks>The member also checks this locally, because the leader may be missing, newly elected or of an earlier release.</remarks>
-    public bool IsNeededForQuorum => CanHandOverVote && ReportForThisSession is not { HasQuorumWithoutMember: true };
+    public bool IsNeededForQuorum => CanHandOverVoterRole && ReportForThisSession is not { HasQuorumWithoutMember: true };
 
     /// <summary>Whether no handover is pending, either of this member's voter role or of the leadership.</summary>
-    public bool IsHandOverDone => !HasAutomaticMembership || (!CanHandOverVote && CurrentReport is { IsLeaderLeaving: false });
+    public bool IsHandOverDone => !HasAutomaticMembership || (!CanHandOverVoterRole && CurrentTermLeaderReport is { IsLeaderLeaving: false });
 
     private bool HasAutomaticMembership => _options.Voters > 0;
 
-    private LeaderReport? CurrentReport => _lastReport?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _lastReport : null;
+    private LeaderHealthReport? CurrentTermLeaderReport =>
+        _lastLeaderReport?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _lastLeaderReport : null;
 
-    private LeaderReport? ReportForThisSession => CurrentReport?.SessionId == _options.Session ? CurrentReport : null;
+    private LeaderHealthReport? ReportForThisSession => CurrentTermLeaderReport?.SessionId == _options.Session ? CurrentTermLeaderReport : null;
 
     private Configuration LatestConfiguration => membership.Configuration;
 
-    private bool CanHandOverVote
+    private bool CanHandOverVoterRole
     {
         get
         {
@@ -62,7 +63,7 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
         }
     }
 
-    private MemberReport LocalReport => new(
+    private MemberStatusReport LocalReport => new(
         _options.Session, _isStopping || (_isDraining && LatestConfiguration.IsVoter(_options.Self)), _options.Zone)
     {
         IsDraining = _isDraining && !_isStopping,
@@ -71,7 +72,7 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
     };
 
     private long LeaderContactStartTick =>
-        _leaderContactTicks is var (firstContactTick, lastContactTick)
+        _leaderContactPeriod is var (firstContactTick, lastContactTick)
             && context.State.CurrentTick - lastContactTick <= FailureDetector.FailoverElectionTimeouts * _options.ElectionTicks
             ? firstContactTick
             : context.State.CurrentTick;
@@ -94,9 +95,9 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
 
     public void OnReport(NodeId from, ReadOnlySpan<byte> bytes)
     {
-        if (MemberReport.Decode(bytes) is { } memberReport)
+        if (MemberStatusReport.Decode(bytes) is { } memberReport)
             GetLeaderAutopilot()?.RecordReport(from, memberReport);
-        else if (LeaderReport.Decode(bytes) is { } leaderReport && from == context.Core.Leader && leaderReport.Term == context.Core.Term)
+        else if (LeaderHealthReport.Decode(bytes) is { } leaderReport && from == context.Core.Leader && leaderReport.Term == context.Core.Term)
             ApplyReport(leaderReport);
     }
 
@@ -107,7 +108,7 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
         if (GetLeaderAutopilot() is { } leaderAutopilot)
         {
             leaderAutopilot.Tick(LocalReport);
-            ApplyReport(leaderAutopilot.LocalReport);
+            ApplyReport(leaderAutopilot.ReportToSelf);
             return;
         }
 
@@ -129,11 +130,11 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
         SendReport();
     }
 
-    private void ApplyReport(LeaderReport? report)
+    private void ApplyReport(LeaderHealthReport? report)
     {
-        _lastReport = report;
-        _leaderContactTicks = (LeaderContactStartTick, context.State.CurrentTick);
-        _mayExit |= _isStopping && report is { MayExit: true } && report.SessionId == _options.Session;
+        _lastLeaderReport = report;
+        _leaderContactPeriod = (LeaderContactStartTick, context.State.CurrentTick);
+        _isExitAllowedByLeader |= _isStopping && report is { MemberMayExit: true } && report.SessionId == _options.Session;
         if (HasAutomaticMembership && report is not null)
             _leavingLearners = report.HasNoReplacementVoter ? LatestConfiguration.Learners.ToArray() : null;
     }
@@ -141,6 +142,6 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
     private void SendReport()
     {
         if (context.Core.Leader != NodeId.None && context.Core.Leader != _options.Self)
-            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.ChannelOf(_options.Group), LocalReport.Encode());
+            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.DatagramChannelOf(_options.Group), LocalReport.Encode());
     }
 }

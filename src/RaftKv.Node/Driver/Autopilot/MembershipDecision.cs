@@ -14,7 +14,7 @@ internal sealed record MembershipDecision(string Description)
     public IReadOnlyList<NodeId> MembersToRemove { get; init; } = [];
 
     /// <summary>The target of a leadership transfer, or no node if the decision is a configuration change.</summary>
-    public NodeId NextLeader { get; init; }
+    public NodeId LeadershipTransferTarget { get; init; }
 
     public MemberChange[] ToMemberChanges() =>
     [

@@ -14,11 +14,11 @@ namespace RaftKv.Node.Driver;
 public sealed class EnvelopePool
 {
     // Buffer sizes are rounded up to multiples of this step. Long commands are not pooled, because copying them costs more than allocating.
-    private const int SizeClassBytes = 64;
+    private const int SizeClassStepBytes = 64;
     private const int BufferBytesMax = 4096;
 
     private readonly Lock _lock = new();
-    private readonly Stack<byte[]>?[] _freeBySizeClass = new Stack<byte[]>?[BufferBytesMax / SizeClassBytes];
+    private readonly Stack<byte[]>?[] _freeBySizeClass = new Stack<byte[]>?[BufferBytesMax / SizeClassStepBytes];
     private readonly long _pooledBytesMax;
     private readonly bool _overwritesOnReturn;
     private long _pooledBytes;
@@ -39,7 +39,7 @@ public sealed class EnvelopePool
     {
         if (bytes > BufferBytesMax)
             return null;
-        int sizeClass = (bytes - 1) / SizeClassBytes;
+        int sizeClass = (bytes - 1) / SizeClassStepBytes;
         lock (_lock)
         {
             if (_freeBySizeClass[sizeClass] is { Count: > 0 } freeBuffers)
@@ -48,7 +48,7 @@ public sealed class EnvelopePool
                 return freeBuffers.Pop();
             }
         }
-        return GC.AllocateUninitializedArray<byte>((sizeClass + 1) * SizeClassBytes);
+        return GC.AllocateUninitializedArray<byte>((sizeClass + 1) * SizeClassStepBytes);
     }
 
     /// <summary>Returns a buffer that is no longer in use.</summary>
@@ -61,7 +61,7 @@ public sealed class EnvelopePool
             if (_pooledBytes + memory.Length > _pooledBytesMax)
                 return;
             _pooledBytes += memory.Length;
-            (_freeBySizeClass[memory.Length / SizeClassBytes - 1] ??= new Stack<byte[]>()).Push(memory);
+            (_freeBySizeClass[memory.Length / SizeClassStepBytes - 1] ??= new Stack<byte[]>()).Push(memory);
         }
     }
 }

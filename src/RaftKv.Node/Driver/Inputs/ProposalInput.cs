@@ -24,7 +24,7 @@ public abstract class ProposalInput : RequestInput
     private protected void Reset(ReadOnlySpan<byte> payload, EnvelopePool? pool)
     {
         Reset();
-        (RequestId, SentTerm, WasForwardedTwice) = (0, Term.Zero, false);
+        (RequestId, LastSentInTerm, WasForwardedTwice) = (0, Term.Zero, false);
         CopyPayload(payload, pool);
     }
 
@@ -33,10 +33,10 @@ public abstract class ProposalInput : RequestInput
 
     private void CopyPayload(ReadOnlySpan<byte> payload, EnvelopePool? pool)
     {
-        int length = CommandEnvelope.HeaderBytes + payload.Length;
+        int length = CommandEnvelopeCodec.HeaderBytes + payload.Length;
         byte[]? rentedBuffer = pool?.Rent(length);
         RentedBuffer = rentedBuffer is null ? null : (pool!, rentedBuffer);
-        Envelope = CommandEnvelope.CopyPayload(payload, rentedBuffer ?? GC.AllocateUninitializedArray<byte>(length));
+        Envelope = CommandEnvelopeCodec.CopyPayloadAfterHeader(payload, rentedBuffer ?? GC.AllocateUninitializedArray<byte>(length));
     }
 
     /// <summary>The size of the command including its envelope.</summary>
@@ -57,7 +57,7 @@ public abstract class ProposalInput : RequestInput
     /// The latest term in which the proposal may have been appended, or zero if it is certainly in no log. Once an entry of a later term is applied
     /// here before the proposal, the proposal can never be committed.
     /// </summary>
-    internal Term SentTerm { get; set; }
+    internal Term LastSentInTerm { get; set; }
 
     /// <summary>Whether the proposal was forwarded twice in the same term, so that a rejection may apply only to the second copy.</summary>
     internal bool WasForwardedTwice { get; set; }
@@ -69,9 +69,9 @@ public abstract class ProposalInput : RequestInput
     internal void TransferBufferToLog() => RentedBuffer = null;
 
     /// <summary>Copies the command to a new buffer, because the log may still refer to the old one, which must never change.</summary>
-    internal void CopyEnvelope()
+    internal void CopyEnvelopeToNewBuffer()
     {
-        Envelope = CommandEnvelope.CopyPayload(Envelope.Span[CommandEnvelope.HeaderBytes..], new byte[Envelope.Length]);
+        Envelope = CommandEnvelopeCodec.CopyPayloadAfterHeader(Envelope.Span[CommandEnvelopeCodec.HeaderBytes..], new byte[Envelope.Length]);
         RentedBuffer = null;
     }
 }

@@ -6,10 +6,10 @@ internal sealed class ProposalResultList : List<ProposalAnswer>
     private const int PooledCapacityMax = 4096;
 
     /// <summary>Returns the list to the pool. The caller must not use it afterwards.</summary>
-    public void Release()
+    public void ReturnToPool()
     {
         Clear();
         if (Capacity <= PooledCapacityMax)
-            SharedPool<ProposalResultList>.Return(this);
+            SharedObjectPool<ProposalResultList>.Return(this);
     }
 }

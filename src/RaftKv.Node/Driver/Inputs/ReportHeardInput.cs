@@ -21,8 +21,9 @@ public sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) :
     public ReadOnlyMemory<byte> Report { get; } = report;
 
     /// <summary>Returns the channel on which a group's drivers exchange datagrams.</summary>
-    internal static GroupId ChannelOf(GroupId group) => new(FirstReportChannel + group.Value);
+    internal static GroupId DatagramChannelOf(GroupId group) => new(FirstReportChannel + group.Value);
 
     /// <summary>Returns the group whose drivers use a channel, or null if the channel is an ordinary group ID.</summary>
-    internal static GroupId? GroupOf(GroupId channel) => channel.Value >= FirstReportChannel ? new GroupId(channel.Value - FirstReportChannel) : null;
+    internal static GroupId? GroupOfChannel(GroupId channel) =>
+        channel.Value >= FirstReportChannel ? new GroupId(channel.Value - FirstReportChannel) : null;
 }

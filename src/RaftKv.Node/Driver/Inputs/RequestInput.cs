@@ -16,9 +16,9 @@ public abstract class RequestInput : NodeInput
     /// <summary>Whether the request has completed.</summary>
     internal bool IsCompleted { get; set; }
 
-    internal RequestInput? Previous { get; set; }
+    internal RequestInput? PreviousInQueue { get; set; }
 
-    internal RequestInput? Next { get; set; }
+    internal RequestInput? NextInQueue { get; set; }
 
     /// <summary>Reuses this object for another request. Nothing may still refer to the previous one.</summary>
     private protected void Reset() => (DeadlineTick, IsCompleted) = (0, false);

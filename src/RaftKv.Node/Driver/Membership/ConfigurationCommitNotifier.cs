@@ -11,7 +11,7 @@ internal sealed class ConfigurationCommitNotifier
 {
     private readonly Action<Configuration> _onCommitted;
     private readonly RaftCore _core;
-    private LogIndex? _pendingIndex;
+    private LogIndex? _uncommittedConfigIndex;
 
     public ConfigurationCommitNotifier(NodeDriverOptions options, RaftStatus initialStatus, RaftCore core)
     {
@@ -19,18 +19,18 @@ internal sealed class ConfigurationCommitNotifier
         if (initialStatus.Commit > LogIndex.Zero)
             Notify(initialStatus.Commit);
         if (initialStatus.ConfigurationIndex > initialStatus.Commit)
-            _pendingIndex = initialStatus.ConfigurationIndex;
+            _uncommittedConfigIndex = initialStatus.ConfigurationIndex;
     }
 
     /// <summary>Called when a new configuration takes effect.</summary>
-    public void OnConfigurationChanged(ConfigurationChanged changed) => _pendingIndex = changed.Index;
+    public void OnConfigurationChanged(ConfigurationChanged changed) => _uncommittedConfigIndex = changed.Index;
 
     /// <summary>Reports the current configuration if it has just been committed.</summary>
     public void NotifyIfCommitted()
     {
-        if (_pendingIndex is not { } pendingIndex || _core.Commit < pendingIndex)
+        if (_uncommittedConfigIndex is not { } pendingIndex || _core.Commit < pendingIndex)
             return;
-        _pendingIndex = null;
+        _uncommittedConfigIndex = null;
         Notify(_core.Commit);
     }
 

@@ -17,14 +17,14 @@ internal sealed class LogFormatTracker
     private readonly NodeId _self;
     private readonly LogFormatRange _supportedFormats;
     private IReadOnlyDictionary<NodeId, LogFormatRange>? _peerFormats;
-    private (LogIndex Index, LogFormat Format)? _pendingFormat;
+    private (LogIndex Index, LogFormat Format)? _uncommittedFormat;
 
     public LogFormatTracker(RaftStatus initialStatus, RaftCore core)
     {
         (_self, _supportedFormats) = (initialStatus.Self, initialStatus.Formats);
         ActiveFormat = core.ConfigurationAt(initialStatus.Commit).Format;
         if (initialStatus.Configuration.Format != ActiveFormat)
-            _pendingFormat = (initialStatus.ConfigurationIndex, initialStatus.Configuration.Format);
+            _uncommittedFormat = (initialStatus.ConfigurationIndex, initialStatus.Configuration.Format);
     }
 
     /// <summary>The format of the last configuration that is known to be committed. It never decreases.</summary>
@@ -34,15 +34,16 @@ internal sealed class LogFormatTracker
     public LogFormat NewestSupportedFormat => _supportedFormats.Max;
 
     /// <summary>Returns an error if this build does not support a configuration's format; otherwise null.</summary>
-    public RaftKvException? CheckSupported(Configuration configuration) => CheckSupported(configuration, _supportedFormats, _self);
+    public RaftKvException? FindUnsupportedFormatError(Configuration configuration) =>
+        FindUnsupportedFormatError(configuration, _supportedFormats, _self);
 
     /// <summary>Returns an error if the given range does not cover a configuration's format; otherwise null.</summary>
-    public static RaftKvException? CheckSupported(Configuration configuration, LogFormatRange supportedFormats, NodeId self)
+    public static RaftKvException? FindUnsupportedFormatError(Configuration configuration, LogFormatRange supportedFormats, NodeId self)
     {
         // A node that waits to be added does not know the format yet.
         bool isConfigurationKnown = !configuration.Voters.IsEmpty;
         return isConfigurationKnown && !supportedFormats.Covers(configuration.Format)
-            ? StopReasons.FormatNotSupported(self, configuration.Format, supportedFormats)
+            ? NodeErrorFactory.FormatNotSupported(self, configuration.Format, supportedFormats)
             : null;
     }
 
@@ -53,9 +54,9 @@ internal sealed class LogFormatTracker
         // change back to the configuration before it.
         LogFormat format = changed.Configuration.Format;
         if (format == ActiveFormat)
-            _pendingFormat = null;
-        else if (_pendingFormat?.Format != format)
-            _pendingFormat = (changed.Index, format);
+            _uncommittedFormat = null;
+        else if (_uncommittedFormat?.Format != format)
+            _uncommittedFormat = (changed.Index, format);
     }
 
     /// <summary>Passes the peers' supported formats to the core when they change.</summary>
@@ -71,9 +72,9 @@ internal sealed class LogFormatTracker
     /// <summary>Activates a pending format once its entry is committed.</summary>
     public void ActivateIfCommitted(LogIndex commitIndex, INodeObserver observer)
     {
-        if (_pendingFormat is not { } pendingFormat || commitIndex < pendingFormat.Index)
+        if (_uncommittedFormat is not { } pendingFormat || commitIndex < pendingFormat.Index)
             return;
-        (ActiveFormat, _pendingFormat) = (pendingFormat.Format, null);
+        (ActiveFormat, _uncommittedFormat) = (pendingFormat.Format, null);
         observer.FormatActivated(pendingFormat.Format, pendingFormat.Index);
     }
 }

@@ -19,12 +19,12 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     private const int NotifiedNodesMax = 64;
 
     // Ticks between membership queries while no leader is known.
-    private const int QueryIntervalTicks = 10;
+    private const int LeaderlessQueryIntervalTicks = 10;
 
     private readonly NodeDriverOptions _options = context.Options;
     private readonly ConfigurationCommitNotifier _commitNotifier = new(context.Options, initialStatus, context.Core);
-    private readonly QuorumGuard _quorumGuard = new(context);
-    private readonly RequestQueue _requests = new(context.Options.RequestTicks);
+    private readonly MembershipChangeQuorumGuard _quorumGuard = new(context);
+    private readonly RequestDeadlineQueue _requests = new(context.Options.RequestTicks);
     private readonly List<MembershipInput> _pendingChanges = [];
     private readonly SortedSet<NodeId> _nodesToNotify = [];
     private LogIndex _configurationIndex = initialStatus.ConfigurationIndex;
@@ -38,7 +38,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     public LogFormatTracker FormatTracker { get; } = new(initialStatus, context.Core);
 
     /// <summary>Decides whether this member may bootstrap the group.</summary>
-    public BootstrapGate BootstrapGate { get; } = new(context, initialStatus);
+    public DuplicateBootstrapGuard DuplicateBootstrapGuard { get; } = new(context, initialStatus);
 
     /// <summary>The voters that have lost their data.</summary>
     public WipedVoterTracker WipedVoters { get; } = new();
@@ -67,7 +67,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     }
 
     /// <summary>Reports a newly committed format or configuration.</summary>
-    public void ReportCommitted()
+    public void ReportCommittedChanges()
     {
         FormatTracker.ActivateIfCommitted(context.Core.Commit, context.Observer);
         _commitNotifier.NotifyIfCommitted();
@@ -103,11 +103,11 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     }
 
     /// <summary>Whether the current configuration is committed and removes this member.</summary>
-    public bool IsRemoved(LogIndex commitIndex) =>
-        IsConfigurationCommitted(commitIndex) && IsRemovedBy(_configurationIndex, Configuration);
+    public bool IsSelfRemoved(LogIndex commitIndex) =>
+        IsConfigurationCommitted(commitIndex) && IsSelfRemovedBy(_configurationIndex, Configuration);
 
     /// <summary>Whether the configuration committed at an index removes this member, which was admitted earlier.</summary>
-    public bool IsRemovedBy(LogIndex index, Configuration committedConfiguration) =>
+    public bool IsSelfRemovedBy(LogIndex index, Configuration committedConfiguration) =>
         _options.Voters == 0 && _admittedAtIndex is { } admittedAtIndex && index > admittedAtIndex && !committedConfiguration.IsMember(_options.Self);
 
     /// <summary>
@@ -116,11 +116,11 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     /// </summary>
     public bool OnAnnouncement(NodeId from, MemberNotice announcement)
     {
-        BootstrapGate.OnAnnouncement(from, announcement);
+        DuplicateBootstrapGuard.OnAnnouncement(from, announcement);
         WipedVoters.OnAnnouncement(from, announcement, Configuration);
         if (announcement.Index < _configurationIndex || (announcement.Index == _configurationIndex && !announcement.IsCommitted))
             QueueAnnouncement(from);
-        bool isRemoved = announcement.Excludes(_options.Self) && IsRemovedBy(announcement.Index, announcement.Configuration)
+        bool isRemoved = announcement.Excludes(_options.Self) && IsSelfRemovedBy(announcement.Index, announcement.Configuration)
             && (announcement.Index > _configurationIndex || !Configuration.IsMember(_options.Self));
         if (!isRemoved)
             return false;
@@ -169,7 +169,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     /// <summary>Queries the members if there is no leader, and sends the configuration to nodes whose view is outdated.</summary>
     public void SendAnnouncements(long nowTick, NodeId leader, bool isCommitted, Transport.ITransport transport)
     {
-        bool shouldQuery = leader == NodeId.None && nowTick % QueryIntervalTicks == 0;
+        bool shouldQuery = leader == NodeId.None && nowTick % LeaderlessQueryIntervalTicks == 0;
         if (!shouldQuery && (_nodesToNotify.Count == 0 || !isCommitted))
             return;
         MemberNotice announcement = new(_options.Group, _configurationIndex, isCommitted, Configuration);
@@ -184,7 +184,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     }
 
     /// <summary>Fails all pending requests, because the node is stopping.</summary>
-    public void Stop(RaftKvException reason)
+    public void FailPendingRequests(RaftKvException reason)
     {
         while (_requests.First is MembershipInput request)
         {
@@ -224,13 +224,15 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
 
     private void Propose(MembershipInput request, RaftCore core)
     {
-        string? conflict = request.Change.IsFormatActivation ? DescribeUnsupportedFormat(core.Status) : request.Change.FindConflict(Configuration);
+        string? conflict = request.Change.IsFormatActivation
+            ? DescribeUnsupportedFormat(core.Status)
+            : request.Change.FindRejectionReason(Configuration);
         if (conflict is not null)
         {
             Refuse(request, conflict, core);
             return;
         }
-        if (!request.Change.IsFormatActivation && !IsAllowed(request, core))
+        if (!request.Change.IsFormatActivation && !MayProposeNow(request, core))
             return;
         ChangeResult result =
             request.Change.IsFormatActivation ? core.RaiseFormat() : core.ChangeMembership(request.Change.ToMemberChanges(), request.Change.Mode);
@@ -240,7 +242,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     }
 
     // A change waits until the previous one has finished, and is then checked against the resulting voters.
-    private bool IsAllowed(MembershipInput request, RaftCore core)
+    private bool MayProposeNow(MembershipInput request, RaftCore core)
     {
         if (!IsConfigurationCommitted(core.Commit) || Configuration.IsJoint || !ReferenceEquals(Configuration, core.Status.Configuration))
         {

@@ -16,7 +16,7 @@ namespace RaftKv.Node.Driver;
 /// without this member. Until then nothing is discarded, so that an operator can still recover if too many members were damaged at once.</para>
 /// </remarks>
 internal sealed class LogRepairTask(DriverContext context, Configuration configuration)
-    : RepairTask(context.Options.ElectionTicks, leader: default)
+    : LogOrStateRepairTask(context.Options.ElectionTicks, leader: default)
 {
     // Ticks between retries of a repair request, and between repeated notices.
     private const int RetryTicks = 5;
@@ -34,29 +34,29 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     private long _lastRequestTick = -RetryTicks;
     private long _lastProgressTick;
     private int _peerIndex;
-    private bool _isWriting;
+    private bool _isWritingRepair;
     private bool _hasTriedLogRelease;
 
-    public override RaftKvException RequestError => StopReasons.Repairing();
+    public override RaftKvException RequestRejectionError => NodeErrorFactory.RepairingLog();
 
     protected override void AdvanceRepair()
     {
-        if (_isWriting || IsFinished)
+        if (_isWritingRepair || IsFinished)
             return;
         if (_options.IsRemoved)
         {
-            StopReason = StopReasons.Removed(_options.Self);
+            StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
         }
         else if (IsIrreparable && !EntryRepair.HasQuorumWithout(configuration, [_options.Self]))
         {
-            StopReason = StopReasons.IrreparableLog(_damage.Places);
+            StopReason = NodeErrorFactory.IrreparableLog(_damage.Places);
         }
         else if (IsIrreparable && HasStableLeader)
         {
-            _isWriting = true;
+            _isWritingRepair = true;
             context.LogSink.BeginAnew(_options.MachineDurable);
         }
-        else if (NowTick - _lastRequestTick >= RetryTicks)
+        else if (TicksSinceStart - _lastRequestTick >= RetryTicks)
         {
             RequestEntries(useNextPeer: true);
         }
@@ -69,13 +69,13 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             case RepairAsk request:
                 context.LogSink.Serve(from, request);
                 break;
-            case RepairAnswer response when !_isWriting && !IsFinished && _damage.Holes.Count > 0 && response.Hole == _damage.Holes[0]:
+            case RepairAnswer response when !_isWritingRepair && !IsFinished && _damage.Holes.Count > 0 && response.Hole == _damage.Holes[0]:
                 HandleResponse(from, response);
                 break;
             case RepairWait:
                 bool isPeerStillWaiting = _peersWithLostLogs.TryGetValue(from, out (long Since, long ReceivedAt) lossReportTicks)
-                    && NowTick - lossReportTicks.ReceivedAt <= 2 * RetryTicks;
-                _peersWithLostLogs[from] = (isPeerStillWaiting ? lossReportTicks.Since : NowTick, NowTick);
+                    && TicksSinceStart - lossReportTicks.ReceivedAt <= 2 * RetryTicks;
+                _peersWithLostLogs[from] = (isPeerStillWaiting ? lossReportTicks.Since : TicksSinceStart, TicksSinceStart);
                 break;
             default:
                 break;
@@ -89,24 +89,24 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     public override void OnPeerMessage(NodeId from, MemberNotice notice)
     {
         bool isRemoved = notice.Excludes(_options.Self) && notice.Index > LogIndex.Zero && notice.Index >= _damage.ConfigurationsThrough;
-        if (isRemoved && Leader.Node == NodeId.None && _options.Voters == 0)
-            StopReason = StopReasons.Removed(_options.Self);
+        if (isRemoved && RecentLeader.Node == NodeId.None && _options.Voters == 0)
+            StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
     }
 
     public override bool Handle(NodeInput input)
     {
         if (input is not RepairDoneInput repairDone)
             return false;
-        OnWritten(repairDone.Damage);
+        OnRepairWritten(repairDone.Damage);
         return true;
     }
 
-    private void OnWritten(GroupDamage remainingDamage)
+    private void OnRepairWritten(GroupDamage remainingDamage)
     {
-        _isWriting = false;
+        _isWritingRepair = false;
         if (!remainingDamage.Holes.SequenceEqual(_damage.Holes))
         {
-            _lastProgressTick = NowTick;
+            _lastProgressTick = TicksSinceStart;
             _peersWithoutEntries.Clear();
         }
         _damage = remainingDamage;
@@ -119,13 +119,13 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
 
     private bool IsIrreparable => _damage.IsDoubtful || _peersWithoutEntries.Count == _peers.Length || (HasStableLeader && HasTimedOut);
 
-    private bool HasTimedOut => NowTick - _lastProgressTick >= NoProgressElectionTimeouts * _options.ElectionTicks;
+    private bool HasTimedOut => TicksSinceStart - _lastProgressTick >= NoProgressElectionTimeouts * _options.ElectionTicks;
 
-    private bool HasStableLeader => Leader.ReceivedAt - Leader.Since >= StableLeaderElectionTimeouts * _options.ElectionTicks;
+    private bool HasStableLeader => RecentLeader.ReceivedAt - RecentLeader.Since >= StableLeaderElectionTimeouts * _options.ElectionTicks;
 
     private void RequestEntries(bool useNextPeer)
     {
-        _lastRequestTick = NowTick;
+        _lastRequestTick = TicksSinceStart;
         if (_damage.IsDoubtful)
         {
             AnnounceLogLoss();
@@ -146,12 +146,12 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         foreach ((NodeId node, (long firstReportTick, long lastContactTick)) in _peersWithLostLogs)
         {
             // Count a peer's log as lost only if the peer keeps reporting the loss. A single notice may be a delayed one from before its repair.
-            if (NowTick - lastContactTick <= 2 * RetryTicks
+            if (TicksSinceStart - lastContactTick <= 2 * RetryTicks
                 && lastContactTick - firstReportTick >= StableLeaderElectionTimeouts * _options.ElectionTicks)
                 membersWithLostLogs.Add(node);
         }
         if (!EntryRepair.HasQuorumWithout(configuration, membersWithLostLogs))
-            StopReason = StopReasons.IrreparableLog(_damage.Places);
+            StopReason = NodeErrorFactory.IrreparableLog(_damage.Places);
     }
 
     private void HandleResponse(NodeId from, RepairAnswer response)
@@ -159,14 +159,14 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         ReadOnlySpan<Entry> entries = response.Entries.Span;
         if (!entries.IsEmpty && AreEntriesValid(response.Hole, entries))
         {
-            _isWriting = true;
+            _isWritingRepair = true;
             context.LogSink.Mend(configuration.IsWitness(_options.Self) ? WithoutPayloads(entries) : response.Entries);
             return;
         }
         _peersWithoutEntries.Add(from);
         if (_peersWithoutEntries.Count == _peers.Length && !_hasTriedLogRelease)
         {
-            (_hasTriedLogRelease, _isWriting) = (true, true);
+            (_hasTriedLogRelease, _isWritingRepair) = (true, true);
             context.LogSink.ReleaseDamage(_options.MachineDurable);
         }
         else if (_peers[_peerIndex] == from && _peersWithoutEntries.Count < _peers.Length)

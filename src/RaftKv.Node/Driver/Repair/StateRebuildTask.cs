@@ -12,11 +12,11 @@ namespace RaftKv.Node.Driver;
 /// does (<see cref="SnapshotInstaller"/>), and the log continues after it. The mark stays until the new state and the log are in place, so a crash at
 /// any point restarts the rebuild.
 /// </remarks>
-internal sealed class StateRebuildTask : RepairTask
+internal sealed class StateRebuildTask : LogOrStateRepairTask
 {
     // Bounds of the exponential backoff after a failed fetch, in ticks.
-    private const int BackoffTicksMin = 5;
-    private const int BackoffTicksMax = 80;
+    private const int FetchBackoffTicksMin = 5;
+    private const int FetchBackoffTicksMax = 80;
 
     private readonly DriverContext _context;
     private readonly NodeDriverOptions _options;
@@ -27,14 +27,14 @@ internal sealed class StateRebuildTask : RepairTask
     private NodeId[] _snapshotSources;
     private long _fetchId;
     private int _fetchAttemptCount;
-    private int _sourceIndex;
-    private int _backoffTicks = BackoffTicksMin;
+    private int _snapshotSourceIndex;
+    private int _fetchBackoffTicks = FetchBackoffTicksMin;
     private LogPosition _snapshotPositionMin;
     private LogPosition _snapshotPosition;
     private Configuration _snapshotConfiguration = Configuration.Empty;
     private bool _hasBegun;
-    private bool _isFetching;
-    private bool _isInstalling;
+    private bool _isFetchingSnapshot;
+    private bool _isInstallingSnapshot;
     private long? _nextFetchTick;
 
     /// <param name="context">
@@ -51,7 +51,7 @@ internal sealed class StateRebuildTask : RepairTask
         (_configurationIndex, _snapshotSources) = (membership.ConfigurationIndex, SnapshotSourcesIn(membership.Configuration));
     }
 
-    public override RaftKvException RequestError => StopReasons.Rebuilding();
+    public override RaftKvException RequestRejectionError => NodeErrorFactory.RebuildingState();
 
     /// <summary>Marks the state as untrusted, which starts the rebuild. Idempotent.</summary>
     public void Begin()
@@ -65,16 +65,16 @@ internal sealed class StateRebuildTask : RepairTask
     // Only the state is untrusted, so the log can still serve other members' repairs.
     public override void OnPeerMessage(NodeId from, RepairNotice notice)
     {
-        if (notice is RepairAsk request && !_isInstalling)
+        if (notice is RepairAsk request && !_isInstallingSnapshot)
             _context.LogSink.Serve(from, request);
     }
 
     public override void OnPeerMessage(NodeId from, MemberNotice notice)
     {
         if (_membership.OnAnnouncement(from, notice))
-            StopReason = StopReasons.Removed(_options.Self);
-        else if (notice.Index > _configurationIndex || from == Leader.Node)
-            UpdateSources(notice);
+            StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
+        else if (notice.Index > _configurationIndex || from == RecentLeader.Node)
+            UpdateSnapshotSources(notice);
     }
 
     public override bool Handle(NodeInput input)
@@ -83,11 +83,11 @@ internal sealed class StateRebuildTask : RepairTask
         {
             case StateDistrustedInput distrustedInput:
                 _snapshotPositionMin = distrustedInput.LogBase;
-                _nextFetchTick = NowTick + _options.ElectionTicks;
+                _nextFetchTick = TicksSinceStart + _options.ElectionTicks;
                 FetchIfDue();
                 return true;
             case StateInput state:
-                if (state.Fetch == _fetchId && _isFetching)
+                if (state.Fetch == _fetchId && _isFetchingSnapshot)
                     Handle(state);
                 return true;
             case InstallBegunInput:
@@ -97,7 +97,7 @@ internal sealed class StateRebuildTask : RepairTask
                 _context.LogSink.EndInstall();
                 return true;
             case InstallEndedInput:
-                (IsFinished, _isInstalling) = (true, false);
+                (IsFinished, _isInstallingSnapshot) = (true, false);
                 _context.Observer.StateRebuilt(_snapshotPosition);
                 return true;
             default:
@@ -107,9 +107,9 @@ internal sealed class StateRebuildTask : RepairTask
 
     public override void Stop()
     {
-        if (_isFetching)
+        if (_isFetchingSnapshot)
             _context.Transport.StopFetching(_options.Group);
-        _isFetching = false;
+        _isFetchingSnapshot = false;
     }
 
     // The first tick starts the rebuild if nothing else has.
@@ -117,11 +117,11 @@ internal sealed class StateRebuildTask : RepairTask
     {
         Begin();
         FetchIfDue();
-        _membership.SendAnnouncements(NowTick, Leader.Node, _isConfigurationCommitted, _context.Transport);
+        _membership.SendAnnouncements(TicksSinceStart, RecentLeader.Node, _isConfigurationCommitted, _context.Transport);
     }
 
     // Takes new snapshot sources from a notice. The local log does not advance during a rebuild, and all members that it lists may be replaced.
-    private void UpdateSources(MemberNotice notice)
+    private void UpdateSnapshotSources(MemberNotice notice)
     {
         if (SnapshotSourcesIn(notice.Configuration) is not { Length: > 0 } sources)
             return;
@@ -138,13 +138,13 @@ internal sealed class StateRebuildTask : RepairTask
         {
             // Detect a removal before installing: afterwards, the member would no longer know that it had ever belonged to the group.
             case StateFetchedInput { Description: var fetchedSnapshot }
-                when _membership.IsRemovedBy(fetchedSnapshot.Position.Index, fetchedSnapshot.Configuration):
-                StopReason = StopReasons.Removed(_options.Self);
+                when _membership.IsSelfRemovedBy(fetchedSnapshot.Position.Index, fetchedSnapshot.Configuration):
+                StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
                 break;
             // The snapshot must reach the log's base, so that the log can continue after it without a gap.
             case StateFetchedInput fetchedSnapshot when fetchedSnapshot.Description.Position.Index >= _snapshotPositionMin.Index:
-                _isFetching = false;
-                _isInstalling = true;
+                _isFetchingSnapshot = false;
+                _isInstallingSnapshot = true;
                 (_snapshotPosition, _snapshotConfiguration) = (fetchedSnapshot.Description.Position, fetchedSnapshot.Description.Configuration);
                 _context.LogSink.BeginInstall(_snapshotPosition, _snapshotConfiguration);
                 break;
@@ -165,12 +165,12 @@ internal sealed class StateRebuildTask : RepairTask
         // A member that discarded its log knows no other members until a leader contacts it.
         if (!_knowsMembers)
         {
-            if (Leader.Node == NodeId.None)
+            if (RecentLeader.Node == NodeId.None)
                 return;
-            _snapshotSources = [Leader.Node];
+            _snapshotSources = [RecentLeader.Node];
         }
-        bool canFetchNow = _fetchAttemptCount == 0 && (_snapshotSources.Length == 0 || Leader.Node != NodeId.None);
-        if (_nextFetchTick is { } nextFetchTick && (NowTick >= nextFetchTick || canFetchNow))
+        bool canFetchNow = _fetchAttemptCount == 0 && (_snapshotSources.Length == 0 || RecentLeader.Node != NodeId.None);
+        if (_nextFetchTick is { } nextFetchTick && (TicksSinceStart >= nextFetchTick || canFetchNow))
             FetchSnapshot();
     }
 
@@ -179,46 +179,46 @@ internal sealed class StateRebuildTask : RepairTask
         _nextFetchTick = null;
         if (_snapshotSources.Length == 0)
         {
-            StopReason = StopReasons.NoRebuildSource(_options.Self);
+            StopReason = NodeErrorFactory.NoRebuildSource(_options.Self);
             return;
         }
-        NodeId source = NextSource();
+        NodeId source = NextSnapshotSource();
         _fetchAttemptCount++;
         if (_context.ApplySink.Receive(++_fetchId) is { } sink)
         {
-            _isFetching = true;
+            _isFetchingSnapshot = true;
             _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(source, _snapshotPositionMin, WithoutState: false), sink);
         }
         else
         {
-            StopReason = StopReasons.CannotRebuild(_options.Self);
+            StopReason = NodeErrorFactory.RebuildNeedsSnapshotSupport(_options.Self);
         }
     }
 
     // Every other attempt uses the leader, which has the majority's state. The rest rotate through the members, because the leader may be unable to
     // help. An unreachable member can stall a fetch for long, so two of three attempts prefer recently seen members.
-    private NodeId NextSource()
+    private NodeId NextSnapshotSource()
     {
-        if (_fetchAttemptCount % 2 == 0 && Leader.Node != NodeId.None)
-            return Leader.Node;
+        if (_fetchAttemptCount % 2 == 0 && RecentLeader.Node != NodeId.None)
+            return RecentLeader.Node;
         bool allowsAnySource = _fetchAttemptCount % 3 == 2 || !_snapshotSources.Any(HasRecentContact);
         NodeId nextSource;
         do
-            nextSource = _snapshotSources[_sourceIndex++ % _snapshotSources.Length];
+            nextSource = _snapshotSources[_snapshotSourceIndex++ % _snapshotSources.Length];
         while (!allowsAnySource && !HasRecentContact(nextSource));
         return nextSource;
     }
 
     private void OnFetchFailed(string reason)
     {
-        _isFetching = false;
-        _nextFetchTick = NowTick + _backoffTicks;
-        _backoffTicks = Math.Min(2 * _backoffTicks, BackoffTicksMax);
+        _isFetchingSnapshot = false;
+        _nextFetchTick = TicksSinceStart + _fetchBackoffTicks;
+        _fetchBackoffTicks = Math.Min(2 * _fetchBackoffTicks, FetchBackoffTicksMax);
         _context.Observer.InstallFailed(reason);
         // Send the leader this member's configuration. If that is outdated, the response lists other sources, in case the leader's state is damaged.
-        if (Leader.Node == NodeId.None)
+        if (RecentLeader.Node == NodeId.None)
             return;
         MemberNotice notice = new(_options.Group, _membership.ConfigurationIndex, IsCommitted: false, _membership.Configuration);
-        _context.Transport.SendMembers(Leader.Node, notice);
+        _context.Transport.SendMembers(RecentLeader.Node, notice);
     }
 }

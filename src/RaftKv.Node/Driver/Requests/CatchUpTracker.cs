@@ -12,13 +12,13 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     private readonly DriverState _state = context.State;
 
     // The ReadIndex request in flight, the tick at which it was sent, and its result.
-    private long? _requestId;
-    private long _requestTick = -1;
-    private LogIndex? _targetIndex;
+    private long? _readIndexRequestId;
+    private long _readIndexSentTick = -1;
+    private LogIndex? _readIndexResult;
 
     // The commit index that a leader last sent, and its value at the start of the current request-timeout interval.
     private LogIndex _leaderCommit;
-    private LogIndex _requiredIndex;
+    private LogIndex _leaderCommitAtIntervalStart;
 
     public bool IsCaughtUp { get; private set; }
 
@@ -29,7 +29,7 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     public bool HasLostLeader => LeaderlessTicks >= context.Options.ElectionTicks;
 
     /// <summary>Whether no leader has made contact for longer than an election takes.</summary>
-    public bool IsIsolated => LeaderlessTicks > 2 * context.Options.ElectionTicks;
+    public bool IsLeaderlessBeyondElection => LeaderlessTicks > 2 * context.Options.ElectionTicks;
 
     public void OnMessage(Message message)
     {
@@ -44,19 +44,19 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
 
     public void OnReadResult(ReadResult result)
     {
-        if (result.RequestId == _requestId)
-            (_requestId, _targetIndex) = (null, result.Outcome == ReadOutcome.Confirmed ? result.Index : null);
+        if (result.RequestId == _readIndexRequestId)
+            (_readIndexRequestId, _readIndexResult) = (null, result.Outcome == ReadOutcome.Confirmed ? result.Index : null);
     }
 
     public void Tick()
     {
         LeaderlessTicks = _state.Role == Role.Leader || _state.IsQuiesced ? 0 : LeaderlessTicks + 1;
         if (HasLostLeader)
-            (IsCaughtUp, _targetIndex) = (false, null);
-        if (_state.CurrentTick % IntervalTicks != 0)
+            (IsCaughtUp, _readIndexResult) = (false, null);
+        if (_state.CurrentTick % LagCheckIntervalTicks != 0)
             return;
-        IsCaughtUp &= _state.AppliedIndex >= _requiredIndex;
-        _requiredIndex = LogIndex.Max(_leaderCommit, context.Core.Commit);
+        IsCaughtUp &= _state.AppliedIndex >= _leaderCommitAtIntervalStart;
+        _leaderCommitAtIntervalStart = LogIndex.Max(_leaderCommit, context.Core.Commit);
     }
 
     /// <summary>Checks whether the state machine has reached the leader's read index, and requests one if needed.</summary>
@@ -64,27 +64,27 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     {
         if (IsCaughtUp)
             return;
-        if (_targetIndex is null && _requestId is null && _state.Leader != NodeId.None && !HasLostLeader)
+        if (_readIndexResult is null && _readIndexRequestId is null && _state.Leader != NodeId.None && !HasLostLeader)
             RequestReadIndex();
-        if (_targetIndex is not { } targetIndex || _state.AppliedIndex < targetIndex)
+        if (_readIndexResult is not { } targetIndex || _state.AppliedIndex < targetIndex)
             return;
         // If catching up took long, the leader has advanced since, so another round is needed.
-        (IsCaughtUp, _targetIndex) = (_state.CurrentTick - _requestTick <= IntervalTicks, null);
+        (IsCaughtUp, _readIndexResult) = (_state.CurrentTick - _readIndexSentTick <= LagCheckIntervalTicks, null);
     }
 
-    private int IntervalTicks => Math.Max(context.Options.RequestTicks, context.Options.ElectionTicks);
+    private int LagCheckIntervalTicks => Math.Max(context.Options.RequestTicks, context.Options.ElectionTicks);
 
     // At most once per tick, because requests are dropped immediately while leadership is unsettled.
     private void RequestReadIndex()
     {
         if (_state.Role == Role.Leader)
         {
-            (_requestTick, _targetIndex) = (_state.CurrentTick, context.Core.Commit);
+            (_readIndexSentTick, _readIndexResult) = (_state.CurrentTick, context.Core.Commit);
             return;
         }
-        if (_requestTick == _state.CurrentTick)
+        if (_readIndexSentTick == _state.CurrentTick)
             return;
         long requestId = reads.NextRequestId();
-        (_requestTick, _requestId) = (_state.CurrentTick, context.Core.Read(requestId) == ReadStatus.Waiting ? requestId : null);
+        (_readIndexSentTick, _readIndexRequestId) = (_state.CurrentTick, context.Core.Read(requestId) == ReadStatus.Waiting ? requestId : null);
     }
 }

@@ -14,14 +14,14 @@ namespace RaftKv.Node.Driver;
 internal sealed class CommandBufferRecycler
 {
     // Buffer sizes are rounded up, so they total more than the core counts.
-    private const int SlackFactor = 2;
+    private const int BufferRoundingFactor = 2;
 
     private readonly Queue<TrackedBuffer> _buffers = new();
     private Term _term;
     private long _trackedBytes;
 
     // The start of the core's in-memory window when Ready number _readyNumberAtWindowStart was taken. Earlier entries had already left it.
-    private LogIndex _windowStart;
+    private LogIndex _firstInMemoryIndex;
     private long _readyNumberAtWindowStart;
 
     /// <summary>Records a command that this member has appended as leader.</summary>
@@ -50,8 +50,8 @@ internal sealed class CommandBufferRecycler
         }
         if (lastReturnedReadyNumber < _readyNumberAtWindowStart)
             return;
-        long bytesMax = SlackFactor * (core.HeldBytes + core.UnwrittenBytes);
-        while (_buffers.TryPeek(out TrackedBuffer buffer) && buffer.Index < _windowStart
+        long bytesMax = BufferRoundingFactor * (core.HeldBytes + core.UnwrittenBytes);
+        while (_buffers.TryPeek(out TrackedBuffer buffer) && buffer.Index < _firstInMemoryIndex
             && (buffer.Index <= appliedIndex || _trackedBytes > bytesMax))
         {
             _buffers.Dequeue();
@@ -59,14 +59,14 @@ internal sealed class CommandBufferRecycler
             if (buffer.Index <= appliedIndex)
                 buffer.Pool.Return(buffer.Memory);
         }
-        (_windowStart, _readyNumberAtWindowStart) = (core.FirstInMemory, lastTakenReadyNumber);
+        (_firstInMemoryIndex, _readyNumberAtWindowStart) = (core.FirstInMemory, lastTakenReadyNumber);
     }
 
     private void Clear()
     {
         _buffers.Clear();
         _trackedBytes = 0;
-        (_windowStart, _readyNumberAtWindowStart) = (LogIndex.Zero, 0);
+        (_firstInMemoryIndex, _readyNumberAtWindowStart) = (LogIndex.Zero, 0);
     }
 
     private readonly record struct TrackedBuffer(LogIndex Index, EnvelopePool Pool, byte[] Memory);

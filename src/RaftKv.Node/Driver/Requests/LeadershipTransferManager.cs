@@ -8,14 +8,14 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class LeadershipTransferManager(NodeDriverOptions options)
 {
-    private readonly RequestQueue _requests = new(options.RequestTicks);
+    private readonly RequestDeadlineQueue _requests = new(options.RequestTicks);
     private NodeId? _requestedTarget;
 
     // The term of the last attempt, until the next leader is known.
     private Term _attemptTerm;
 
     /// <summary>The target of the attempt in progress, if any.</summary>
-    public NodeId Target { get; private set; }
+    public NodeId CurrentAttemptTarget { get; private set; }
 
     /// <summary>The number of pending transfer requests.</summary>
     public int PendingCount => _requests.Count;
@@ -45,7 +45,7 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
     /// <summary>Starts an attempt unless one is in progress. If no suitable member is responding, the next call retries.</summary>
     public void AttemptTransfer(RaftCore core)
     {
-        if (Target != NodeId.None || core.Role != Role.Leader)
+        if (CurrentAttemptTarget != NodeId.None || core.Role != Role.Leader)
             return;
         AttemptTransfer(core, _requestedTarget ?? BestSuccessor(core.Status));
     }
@@ -55,7 +55,7 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
     {
         if (target == NodeId.None || core.TransferLeadership(target) != TransferStatus.Started)
             return false;
-        (Target, _attemptTerm) = (target, core.Term);
+        (CurrentAttemptTarget, _attemptTerm) = (target, core.Term);
         return true;
     }
 
@@ -63,7 +63,7 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
     /// Transfers leadership for a stopping member. Returns true if the member was a follower, another member leads, there is no successor, or the
     /// quorum is lost. The loss of the quorum is detected within two election timeouts.
     /// </summary>
-    public bool TryFinishForStop(RaftCore core)
+    public bool TryTransferBeforeStop(RaftCore core)
     {
         if (core.Role == Role.Leader)
         {
@@ -80,14 +80,14 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
     }
 
     /// <summary>Called when the attempt has failed and this member remains the leader.</summary>
-    public void OnAborted() => Target = NodeId.None;
+    public void OnAborted() => CurrentAttemptTarget = NodeId.None;
 
     /// <summary>
     /// Completes the requests if another member leads. This member led when they were made, so that leader has a later term (Raft 5.2).
     /// </summary>
     public void OnLeaderChanged(NodeId leader)
     {
-        Target = NodeId.None;
+        CurrentAttemptTarget = NodeId.None;
         if (leader == NodeId.None || leader == options.Self)
             return;
         _attemptTerm = Term.Zero;
@@ -100,7 +100,7 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
     }
 
     /// <summary>Fails all pending requests, because the node is stopping.</summary>
-    public void Stop(RaftKvException reason)
+    public void FailPendingRequests(RaftKvException reason)
     {
         while (_requests.First is TransferInput request)
             Fail(request, reason.Error, reason.Message, NodeId.None, reason.InnerException);

@@ -12,7 +12,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
 
     public PendingReads Reads { get; } = new(context.Options);
 
-    public CatchUpTracker CatchUp => field ??= new CatchUpTracker(context, Reads);
+    public CatchUpTracker CatchUpTracker => field ??= new CatchUpTracker(context, Reads);
 
     public LeadershipTransferManager LeadershipTransfers { get; } = new(context.Options);
 
@@ -21,7 +21,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
     /// <summary>
     /// Whether the current pump must submit requests to the core again, because a leader that they wait for became available during dispatch.
     /// </summary>
-    public bool MustResubmit { get; set; }
+    public bool MustResubmitToCore { get; set; }
 
     public void Add(RequestInput request)
     {
@@ -42,13 +42,13 @@ internal sealed class PendingNodeRequests(DriverContext context)
     }
 
     /// <summary>Submits all waiting requests to the core.</summary>
-    public void Submit()
+    public void SubmitToCore()
     {
-        MustResubmit = false;
+        MustResubmitToCore = false;
         FailAllIfWitness();
         Proposals.SubmitUnsent(_core);
         Reads.SubmitUnsent(_core);
-        CatchUp.CheckCaughtUp();
+        CatchUpTracker.CheckCaughtUp();
     }
 
     /// <summary>Marks the requests that wait for a leader for a retry, because one may be known now.</summary>
@@ -56,7 +56,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         Proposals.ScheduleRetry();
         Reads.ScheduleRetry();
-        MustResubmit = true;
+        MustResubmitToCore = true;
     }
 
     /// <summary>Completes the requests that waited for the newly applied entries.</summary>
@@ -87,7 +87,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         Proposals.FailAll(reason);
         Reads.FailAll(reason);
-        LeadershipTransfers.Stop(reason);
+        LeadershipTransfers.FailPendingRequests(reason);
     }
 
     // A witness applies no commands, so its machine has neither results nor state. Requests may have arrived before it learnt its role.
@@ -95,7 +95,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         if (Proposals.Count + Reads.Count == 0 || !_core.ConfigurationAt(_core.Commit).IsWitness(context.Options.Self))
             return;
-        Proposals.FailAll(StopReasons.RejectedByWitness());
-        Reads.FailAll(StopReasons.RejectedByWitness());
+        Proposals.FailAll(NodeErrorFactory.RejectedByWitness());
+        Reads.FailAll(NodeErrorFactory.RejectedByWitness());
     }
 }

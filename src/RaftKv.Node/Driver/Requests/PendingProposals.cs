@@ -17,7 +17,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private const int BatchProposalsMax = 1024;
     private const int BatchBytesMax = 1024 * 1024;
 
-    private readonly RequestQueue _requests = new(options.RequestTicks);
+    private readonly RequestDeadlineQueue _requests = new(options.RequestTicks);
     private readonly Dictionary<long, ProposalInput> _sentByRequestId = [];
     private readonly List<Proposal> _batch = [];
     private readonly CommandBufferRecycler _bufferRecycler = new();
@@ -92,7 +92,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Requeue(proposal);
                 break;
             // The request or its response was lost. Within one term the leader deduplicates by request ID, so it is safe to resend.
-            case ProposeStatus.Unknown when core.Term == proposal.SentTerm:
+            case ProposeStatus.Unknown when core.Term == proposal.LastSentInTerm:
                 proposal.WasForwardedTwice = true;
                 if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
                     _requestIdsAwaitingResponse.Add(proposal.RequestId);
@@ -130,7 +130,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 proposal.Succeed(response.Result);
             }
         }
-        (applied.Results as ProposalResultList)?.Release();
+        (applied.Results as ProposalResultList)?.ReturnToPool();
         if (applied.Through.Term > _appliedTerm)
         {
             _appliedTerm = applied.Through.Term;
@@ -160,7 +160,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still be applied.", WriteOutcome.Unknown, leader);
             else
             {
-                string message = options.AppendOutages("No leader accepted the write before the deadline.");
+                string message = options.AppendOutageDescription("No leader accepted the write before the deadline.");
                 Fail(proposal, RaftKvError.NoLeader, message, WriteOutcome.NotApplied, leader);
             }
         }
@@ -168,7 +168,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <inheritdoc cref="CommandBufferRecycler.ReturnUnreferenced"/>
-    public void ReclaimEnvelopes(RaftCore core, InFlightReadyTracker readyTracker, LogIndex applied) =>
+    public void RecycleCommandBuffers(RaftCore core, InFlightReadyTracker readyTracker, LogIndex applied) =>
         _bufferRecycler.ReturnUnreferenced(core, readyTracker.LastReadyNumber, readyTracker.LastReturnedReadyNumber, applied);
 
     /// <summary>Fails the proposals that no leader has accepted. They are in no log.</summary>
@@ -193,13 +193,13 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         _unsentProposals.Clear();
     }
 
-    private static bool IsSent(ProposalInput proposal) => proposal.SentTerm != Term.Zero;
+    private static bool IsSent(ProposalInput proposal) => proposal.LastSentInTerm != Term.Zero;
 
     private void ResendPending(RaftCore core)
     {
         foreach (long requestId in _requestIdsAwaitingResponse)
         {
-            if (_sentByRequestId.TryGetValue(requestId, out ProposalInput? proposal) && proposal.SentTerm == core.Term)
+            if (_sentByRequestId.TryGetValue(requestId, out ProposalInput? proposal) && proposal.LastSentInTerm == core.Term)
                 core.Propose(requestId, proposal.Envelope);
         }
         _requestIdsAwaitingResponse.Clear();
@@ -215,7 +215,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             if (proposal.IsCompleted)
                 continue;
             proposal.RequestId = ++_lastRequestId;
-            CommandEnvelope.WriteHeader(proposal.Envelope.Span, options.Self, options.Session, proposal.RequestId);
+            CommandEnvelopeCodec.WriteHeader(proposal.Envelope.Span, options.Self, options.Session, proposal.RequestId);
             _batch.Add(new Proposal(proposal.RequestId, proposal.Envelope));
             bytes += proposal.EnvelopeBytes;
         }
@@ -236,7 +236,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             switch (result.Status)
             {
                 case ProposeStatus.Appended or ProposeStatus.Forwarded:
-                    proposal.SentTerm = term;
+                    proposal.LastSentInTerm = term;
                     _sentByRequestId.Add(proposal.RequestId, proposal);
                     if (result.Status == ProposeStatus.Appended)
                         OnAppended(proposal, result.Position.Term, index);
@@ -272,7 +272,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         List<ProposalInput> overwrittenProposals = [];
         foreach (ProposalInput proposal in _sentByRequestId.Values)
         {
-            if (proposal.SentTerm < _appliedTerm)
+            if (proposal.LastSentInTerm < _appliedTerm)
                 overwrittenProposals.Add(proposal);
         }
         overwrittenProposals.Sort(static (left, right) => left.RequestId.CompareTo(right.RequestId));
@@ -283,10 +283,10 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private void Requeue(ProposalInput proposal)
     {
         _sentByRequestId.Remove(proposal.RequestId);
-        proposal.SentTerm = Term.Zero;
+        proposal.LastSentInTerm = Term.Zero;
         proposal.WasForwardedTwice = false;
         // Copy the command, because the log may still refer to the old buffer, which must never change.
-        proposal.CopyEnvelope();
+        proposal.CopyEnvelopeToNewBuffer();
         _unsentProposals.Add(proposal);
     }
 

@@ -9,9 +9,9 @@ internal sealed class PendingReads(NodeDriverOptions options)
 {
     // The maximum number of pooled lists, and the maximum capacity of each.
     private const int PooledListsMax = 16;
-    private const int PooledCapacityMax = 4096;
+    private const int PooledListCapacityMax = 4096;
 
-    private readonly RequestQueue _requests = new(options.RequestTicks);
+    private readonly RequestDeadlineQueue _requests = new(options.RequestTicks);
     private readonly Dictionary<long, List<ReadInput>> _submittedByRequestId = [];
     private readonly PriorityQueue<List<ReadInput>, long> _readsAwaitingApply = new();
     private readonly Stack<List<ReadInput>> _listPool = new();
@@ -81,7 +81,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
         while (_requests.PeekExpired(nowTick) is ReadInput read)
         {
             string message = leader == NodeId.None
-                ? options.AppendOutages("No leader was known before the read's deadline.")
+                ? options.AppendOutageDescription("No leader was known before the read's deadline.")
                 : "The leader did not confirm the read before the deadline.";
             Fail(read, leader == NodeId.None ? RaftKvError.NoLeader : RaftKvError.Timeout, message, leader);
         }
@@ -124,7 +124,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
     private void ReturnToPool(List<ReadInput> reads)
     {
         reads.Clear();
-        if (_listPool.Count < PooledListsMax && reads.Capacity <= PooledCapacityMax)
+        if (_listPool.Count < PooledListsMax && reads.Capacity <= PooledListCapacityMax)
             _listPool.Push(reads);
     }
 

@@ -17,12 +17,12 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     private readonly ShutdownPhaseTracker _phaseTracker = new(context, membership);
     private long? _drainStartTick;
     private long _gracePeriodEndTick;
-    private bool _isClosing;
-    private bool _isStopping;
+    private bool _isApplicationDrained;
+    private bool _isStopRequested;
     private bool _hasLoggedQuorumWait;
 
     // The term in which this member was the leader at its last tick, or zero if it was not the leader.
-    private Term _leaderTerm;
+    private Term _termLedAtLastTick;
 
     // The commit index when another member last finished draining. The last backup must include it.
     private LogIndex _commitIndexAtLastDrain;
@@ -31,16 +31,17 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     private bool _isLastLeader;
 
     /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>
-    public bool MayClose { get; private set; }
+    public bool MayBackUpAndStop { get; private set; }
 
     /// <summary>Whether new requests are refused, because they could be acknowledged after the leader's last backup.</summary>
-    public bool RefusesRequests => _isClosing && _drainStartTick is not null && !IsLeader;
+    public bool RefusesRequests => _isApplicationDrained && _drainStartTick is not null && !IsLeader;
 
     /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
     public bool IsComplete => HasLastLeaderFinished && _phaseTracker.Peers.Where(Members.IsVoter).All(_phaseTracker.IsShuttingDown);
 
     /// <summary>Whether all other members are shutting down too, so that no learner can replace this member as a voter.</summary>
-    public bool AreAllStopping => _phaseTracker.Peers.All(peer => _phaseTracker.IsShuttingDown(peer) || _phaseTracker.IsReportedAsStopping(peer));
+    public bool AreAllPeersStopping =>
+        _phaseTracker.Peers.All(peer => _phaseTracker.IsShuttingDown(peer) || _phaseTracker.IsStoppingAccordingToPeers(peer));
 
     /// <summary>Whether the member must not exit yet, even if its own application has drained.</summary>
     public bool MustKeepRunning
@@ -72,30 +73,30 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
     // alone waits only briefly for responses: members that are down, or of an earlier release, never respond.
     private bool AwaitsMoreAnnouncements => _phaseTracker.Peers.Any(_phaseTracker.IsShuttingDown)
-        ? !AreAllStopping && NowTick - _drainStartTick < _options.ElectionTicks
+        ? !AreAllPeersStopping && NowTick - _drainStartTick < _options.ElectionTicks
         : _phaseTracker.PeersInPhase(null).Any() && NowTick - _drainStartTick < _options.ElectionTicks / 3;
 
     // Whether the leader must stay for the last backup. If it closed too early, it stays until a successor can take over the backup. Otherwise it
     // waits until no transfer is in progress, it has led for a tick (so that the layer above has noticed), and it has applied the drained members'
     // writes.
-    private bool AwaitsLastBackup => MayClose
-        ? !_isLastLeader && Successor != NodeId.None
-        : !_isStopping
-            && (requests.LeadershipTransfers.Target != NodeId.None || _leaderTerm != context.Core.Term
+    private bool AwaitsLastBackup => MayBackUpAndStop
+        ? !_isLastLeader && MostUpToDateOpenVoter != NodeId.None
+        : !_isStopRequested
+            && (requests.LeadershipTransfers.CurrentAttemptTarget != NodeId.None || _termLedAtLastTick != context.Core.Term
                 || context.State.AppliedIndex < _commitIndexAtLastDrain);
 
-    private bool AwaitsLeader => !HasLastLeaderFinished && !requests.CatchUp.IsIsolated
+    private bool AwaitsLeader => !HasLastLeaderFinished && !requests.CatchUpTracker.IsLeaderlessBeyondElection
         && (context.Core.Leader == NodeId.None
             ? _phaseTracker.Peers.Any(_phaseTracker.IsShuttingDown)
             : _phaseTracker.IsShuttingDown(context.Core.Leader));
 
     // The most up-to-date voter that has not closed.
-    private NodeId Successor => context.Core.Status.Peers
+    private NodeId MostUpToDateOpenVoter => context.Core.Status.Peers
         .Where(peer => Members.IsVoter(peer.Peer) && !Members.IsWitness(peer.Peer) && _phaseTracker.PhaseOf(peer.Peer) < ShutdownPhase.Closed)
         .OrderByDescending(static peer => peer.Match).Select(static peer => peer.Peer).FirstOrDefault(NodeId.None);
 
-    /// <inheritdoc cref="DrainStartedInput"/>
-    public void Drain(long graceTicks)
+    /// <inheritdoc cref="ApplicationDrainStartedInput"/>
+    public void OnDrainStarted(long graceTicks)
     {
         (_drainStartTick, _gracePeriodEndTick) = (NowTick, NowTick + graceTicks);
         _phaseTracker.Announce(ShutdownPhase.Draining);
@@ -105,51 +106,51 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     public void EndGracePeriod() => _gracePeriodEndTick = Math.Min(_gracePeriodEndTick, NowTick);
 
     /// <summary>The application has drained.</summary>
-    public void Close() => _isClosing = true;
+    public void OnApplicationDrained() => _isApplicationDrained = true;
 
     /// <summary>A stop was requested, so the layer above has nothing more to save.</summary>
-    public void Stop() => (_isClosing, _isStopping) = (true, true);
+    public void OnStopRequested() => (_isApplicationDrained, _isStopRequested) = (true, true);
 
     public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement)
     {
         if (announcement.Phase > ShutdownPhase.Draining && _phaseTracker.PhaseOf(from) != announcement.Phase)
             _commitIndexAtLastDrain = context.Core.Commit;
-        _phaseTracker.OnAnnouncement(from, announcement, response: _isStopping ? ShutdownPhase.Closed : ShutdownPhase.Running);
+        _phaseTracker.OnAnnouncement(from, announcement, response: _isStopRequested ? ShutdownPhase.Closed : ShutdownPhase.Running);
     }
 
     public void Tick()
     {
-        _leaderTerm = context.State.Role == Role.Leader ? context.Core.Term : Term.Zero;
+        _termLedAtLastTick = context.State.Role == Role.Leader ? context.Core.Term : Term.Zero;
         _phaseTracker.ResendAnnouncement();
     }
 
     /// <summary>Advances the phase, and notifies the others if it has changed.</summary>
     public void AdvanceShutdown()
     {
-        if (!_isClosing || _drainStartTick is null)
+        if (!_isApplicationDrained || _drainStartTick is null)
         {
-            MayClose |= _isClosing;
+            MayBackUpAndStop |= _isApplicationDrained;
             return;
         }
 
         if (MustKeepRunning)
             StayForQuorum();
-        else if (!MayClose || _isStopping)
-            (MayClose, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeededForQuorum));
+        else if (!MayBackUpAndStop || _isStopRequested)
+            (MayBackUpAndStop, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeededForQuorum));
         if (_phaseTracker.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
             _phaseTracker.Announce(PhaseAfterDrain());
     }
 
-    private ShutdownPhase PhaseAfterDrain() => !MayClose ? ShutdownPhase.Drained
+    private ShutdownPhase PhaseAfterDrain() => !MayBackUpAndStop ? ShutdownPhase.Drained
         : !_isLastLeader ? ShutdownPhase.Closed
-        : _isStopping ? ShutdownPhase.Finished
+        : _isStopRequested ? ShutdownPhase.Finished
         : ShutdownPhase.Drained;
 
     private void StayForQuorum()
     {
         _isLastLeader &= !DrainingPeers.Any() && (IsLeader || _phaseTracker.LocalPhase == ShutdownPhase.Finished);
-        if (MayClose && _isStopping && !_isLastLeader && IsLeader && requests.LeadershipTransfers.Target == NodeId.None)
-            requests.LeadershipTransfers.AttemptTransfer(context.Core, Successor);
+        if (MayBackUpAndStop && _isStopRequested && !_isLastLeader && IsLeader && requests.LeadershipTransfers.CurrentAttemptTarget == NodeId.None)
+            requests.LeadershipTransfers.AttemptTransfer(context.Core, MostUpToDateOpenVoter);
         if (_hasLoggedQuorumWait || AwaitsMoreAnnouncements || !DrainingPeers.Any())
             return;
         _hasLoggedQuorumWait = true;

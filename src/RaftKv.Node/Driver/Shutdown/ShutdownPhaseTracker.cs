@@ -32,7 +32,7 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
 
     /// <summary>Whether a member has sent no notice to this member, but has announced its shutdown to another.</summary>
     /// <remarks>Learners notify only the voters, so a newly promoted voter has missed the notices of the learners that exited earlier.</remarks>
-    public bool IsReportedAsStopping(NodeId member) =>
+    public bool IsStoppingAccordingToPeers(NodeId member) =>
         !_lastAnnouncementByPeer.ContainsKey(member)
             && _lastAnnouncementByPeer.Values.Any(lastAnnouncement => lastAnnouncement.Notice.StoppingPeers.Contains(member));
 
@@ -49,13 +49,13 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
     {
         if (LocalPhase == ShutdownPhase.Running)
         {
-            RemoveStale();
+            RemoveStaleAnnouncements();
             return;
         }
 
         // Learners are connected only to voters.
         Configuration members = membership.Configuration;
-        byte[] notice = EncodeNotice(LocalPhase);
+        byte[] notice = EncodeAnnouncement(LocalPhase);
         foreach (NodeId member in Peers.Where(member => members.IsVoter(member) || members.IsVoter(_options.Self)))
             Send(member, notice);
     }
@@ -74,11 +74,11 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
             return;
         _lastAnnouncementByPeer[from] = (announcement, context.State.CurrentTick);
         if (LocalPhase == ShutdownPhase.Running && announcement.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
-            Send(from, EncodeNotice(response));
+            Send(from, EncodeAnnouncement(response));
     }
 
     // Forgets old notices, because a member that exited well before this member's shutdown may have restarted since.
-    private void RemoveStale()
+    private void RemoveStaleAnnouncements()
     {
         foreach ((NodeId member, (_, long tick)) in _lastAnnouncementByPeer)
         {
@@ -89,8 +89,8 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
 
     private bool IsRecent(long tick) => context.State.CurrentTick - tick < 2 * _options.ElectionTicks;
 
-    private byte[] EncodeNotice(ShutdownPhase phase) =>
+    private byte[] EncodeAnnouncement(ShutdownPhase phase) =>
         new ShutdownAnnouncement(_options.Session, phase, Peers.Where(IsShuttingDown).ToArray()).Encode();
 
-    private void Send(NodeId to, byte[] notice) => context.Transport.SendDatagram(to, ReportHeardInput.ChannelOf(_options.Group), notice);
+    private void Send(NodeId to, byte[] notice) => context.Transport.SendDatagram(to, ReportHeardInput.DatagramChannelOf(_options.Group), notice);
 }

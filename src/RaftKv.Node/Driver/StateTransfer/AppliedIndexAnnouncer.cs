@@ -10,20 +10,20 @@ namespace RaftKv.Node.Driver;
 internal sealed class AppliedIndexAnnouncer(ITransport transport, GroupId group)
 {
     // The transport may lose an announcement, so an unchanged one is repeated with exponential backoff between these bounds, in ticks.
-    private const int BackoffTicksMin = 10;
-    private const int BackoffTicksMax = 160;
+    private const int RepeatBackoffTicksMin = 10;
+    private const int RepeatBackoffTicksMax = 160;
 
     private LogIndex _announcedIndex;
-    private long _repeatAtTick = BackoffTicksMin;
-    private int _backoffTicks = BackoffTicksMin;
+    private long _repeatAtTick = RepeatBackoffTicksMin;
+    private int _repeatBackoffTicks = RepeatBackoffTicksMin;
 
     public void Tick(long tick, LogIndex appliedIndex)
     {
         bool hasChanged = appliedIndex != _announcedIndex;
         if (!hasChanged && tick < _repeatAtTick)
             return;
-        _backoffTicks = hasChanged ? BackoffTicksMin : Math.Min(2 * _backoffTicks, BackoffTicksMax);
-        _repeatAtTick = tick + _backoffTicks;
+        _repeatBackoffTicks = hasChanged ? RepeatBackoffTicksMin : Math.Min(2 * _repeatBackoffTicks, RepeatBackoffTicksMax);
+        _repeatAtTick = tick + _repeatBackoffTicks;
         _announcedIndex = appliedIndex;
         transport.Announce(group, appliedIndex);
     }

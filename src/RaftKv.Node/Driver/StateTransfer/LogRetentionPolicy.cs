@@ -13,15 +13,15 @@ internal sealed class LogRetentionPolicy
     private const long ReleaseBytesMin = 4 * 1024 * 1024;
 
     private readonly SortedList<NodeId, LogIndex> _appliedIndexByPeer = [];
-    private readonly LogTailTracker _retainedTail;
-    private readonly LogTailTracker _lowSpaceTail;
+    private readonly LogTailStartEstimator _retainedTail;
+    private readonly LogTailStartEstimator _tailRetainedOnLowSpace;
 
     // Like _retainedTail, but at least as large as the cost of a snapshot.
-    private readonly LogTailTracker _responsiveTail;
+    private readonly LogTailStartEstimator _tailForResponsiveFollowers;
     private readonly Func<IReadOnlyList<PeerStatus>> _getFollowers;
-    private readonly int _silentTicksMax;
+    private readonly int _unresponsiveTicksMax;
     private readonly long _lowSpaceRetainedBytes;
-    private readonly Func<bool>? _isLowOnSpace;
+    private readonly Func<bool>? _isNearSpaceShortage;
     private readonly Func<LogIndex>? _getErasedThroughIndex;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
@@ -36,8 +36,8 @@ internal sealed class LogRetentionPolicy
     private bool _isOutsideConfiguration;
     private LogIndex _checkpointIndex;
     private LogIndex _releasedThrough;
-    private bool _isReleasing;
-    private long _bytesSinceBoundary;
+    private bool _isReleasingLogPrefix;
+    private long _bytesSinceReleaseBoundary;
     private long _lastTickWithSpace;
 
     public LogRetentionPolicy(NodeDriverOptions options, RaftStatus initialStatus, Func<IReadOnlyList<PeerStatus>> getFollowers)
@@ -49,12 +49,12 @@ internal sealed class LogRetentionPolicy
         (_isShortOfSpace, _spaceShortageTicksMax) = (options.IsShortOfSpace, 2 * options.ElectionTicks);
         _checkpointIndex = options.MachineDurable.Index;
         _releasedThrough = initialStatus.Base.Index;
-        _retainedTail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
-        _responsiveTail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
-        (_getFollowers, _silentTicksMax) = (getFollowers, options.ElectionTicks);
-        (_isLowOnSpace, _lowSpaceRetainedBytes) = (options.IsLowOnSpace, options.LogBytesKeptWhenLowOnSpace);
+        _retainedTail = new LogTailStartEstimator(initialStatus.Applied, options.LogBytesKeptMax);
+        _tailForResponsiveFollowers = new LogTailStartEstimator(initialStatus.Applied, options.LogBytesKeptMax);
+        (_getFollowers, _unresponsiveTicksMax) = (getFollowers, options.ElectionTicks);
+        (_isNearSpaceShortage, _lowSpaceRetainedBytes) = (options.IsNearSpaceShortage, options.LogBytesKeptWhenLowOnSpace);
         _getErasedThroughIndex = options.GetErasedThroughIndex;
-        _lowSpaceTail = new LogTailTracker(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
+        _tailRetainedOnLowSpace = new LogTailStartEstimator(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
         OutgoingSnapshots = new OutgoingSnapshotTracker(options);
         SetConfiguration(initialStatus.Configuration);
     }
@@ -78,17 +78,17 @@ internal sealed class LogRetentionPolicy
     public void OnApplying(ReadOnlySpan<Entry> entries)
     {
         _retainedTail.Add(entries);
-        _lowSpaceTail.Add(entries);
-        _responsiveTail.GrowTo(OutgoingSnapshots.SnapshotCostBytes);
-        _responsiveTail.Add(entries);
+        _tailRetainedOnLowSpace.Add(entries);
+        _tailForResponsiveFollowers.RaiseTailBytesTo(OutgoingSnapshots.SnapshotCostInLogBytes);
+        _tailForResponsiveFollowers.Add(entries);
         foreach (Entry entry in entries)
         {
-            OutgoingSnapshots.OnApplying(entry.SizeBytes);
-            _bytesSinceBoundary += entry.SizeBytes;
-            if (_bytesSinceBoundary < ReleaseBytesMin)
+            OutgoingSnapshots.AddAppliedBytes(entry.SizeBytes);
+            _bytesSinceReleaseBoundary += entry.SizeBytes;
+            if (_bytesSinceReleaseBoundary < ReleaseBytesMin)
                 continue;
             _releaseBoundaries.Enqueue(entry.Index);
-            _bytesSinceBoundary = 0;
+            _bytesSinceReleaseBoundary = 0;
         }
     }
 
@@ -115,7 +115,7 @@ internal sealed class LogRetentionPolicy
     public void OnReleased(LogIndex through)
     {
         _releasedThrough = LogIndex.Max(_releasedThrough, through);
-        _isReleasing = false;
+        _isReleasingLogPrefix = false;
         while (_releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= _releasedThrough)
             _releaseBoundaries.Dequeue();
     }
@@ -124,10 +124,10 @@ internal sealed class LogRetentionPolicy
     public void OnSnapshotInstalled(LogIndex through)
     {
         _releasedThrough = through;
-        _isReleasing = false;
+        _isReleasingLogPrefix = false;
         _retainedTail.Reset(through);
-        _lowSpaceTail.Reset(through);
-        _responsiveTail.Reset(through);
+        _tailRetainedOnLowSpace.Reset(through);
+        _tailForResponsiveFollowers.Reset(through);
         _releaseBoundaries.Clear();
     }
 
@@ -141,7 +141,7 @@ internal sealed class LogRetentionPolicy
         if (!isShortOfSpace)
             _lastTickWithSpace = nowTick;
         // Without snapshots, a replica that joins automatically needs the whole log.
-        if (_isReleasing || (_hasAutomaticMembership && !_supportsSnapshots))
+        if (_isReleasingLogPrefix || (_hasAutomaticMembership && !_supportsSnapshots))
             return null;
         // Without the entries before its removal, a restarted member would wait to be admitted instead of stopping.
         if (_isOutsideConfiguration)
@@ -150,11 +150,11 @@ internal sealed class LogRetentionPolicy
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
         bool retainsNoTail = nowTick - _lastTickWithSpace > _spaceShortageTicksMax;
-        bool isLowOnSpace = isShortOfSpace || _isLowOnSpace?.Invoke() == true;
+        bool isLowOnSpace = isShortOfSpace || _isNearSpaceShortage?.Invoke() == true;
         LogIndex firstRetainedIndex = !_supportsSnapshots ? LogIndex.Zero
             : retainsNoTail ? releaseThroughIndex
-            : isLowOnSpace ? _lowSpaceTail.FirstIndex
-            : ExtendForResponsiveFollowers(_retainedTail.FirstIndex);
+            : isLowOnSpace ? _tailRetainedOnLowSpace.TailStartIndex
+            : ExtendForResponsiveFollowers(_retainedTail.TailStartIndex);
         LogIndex erasedThroughIndex = _getErasedThroughIndex?.Invoke() ?? LogIndex.Zero;
         firstRetainedIndex = LogIndex.Max(firstRetainedIndex, erasedThroughIndex);
         OutgoingSnapshots.CancelOlderThanErasure(erasedThroughIndex);
@@ -167,7 +167,7 @@ internal sealed class LogRetentionPolicy
             ? 1
             : _releaseEntriesMin))
             return null;
-        _isReleasing = true;
+        _isReleasingLogPrefix = true;
         return releaseThroughIndex;
     }
 
@@ -175,13 +175,13 @@ internal sealed class LogRetentionPolicy
     // follower's pending writes. So the leader keeps the entries that a responsive follower has not acknowledged, up to the cost of a snapshot.
     private LogIndex ExtendForResponsiveFollowers(LogIndex firstRetainedIndex)
     {
-        LogIndex oldest = _responsiveTail.FirstIndex;
+        LogIndex oldest = _tailForResponsiveFollowers.TailStartIndex;
         // Reading the followers' status allocates, so skip it when it cannot matter.
         if (oldest >= firstRetainedIndex || LowestPeerAppliedIndex() >= firstRetainedIndex)
             return firstRetainedIndex;
         foreach (PeerStatus follower in _getFollowers())
         {
-            if (follower.SilentTicks <= _silentTicksMax)
+            if (follower.SilentTicks <= _unresponsiveTicksMax)
                 firstRetainedIndex = LogIndex.Min(firstRetainedIndex, LogIndex.Max(follower.Match, oldest));
         }
         return firstRetainedIndex;

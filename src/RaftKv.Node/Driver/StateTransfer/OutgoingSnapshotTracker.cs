@@ -14,28 +14,29 @@ namespace RaftKv.Node.Driver;
 internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
 {
     // How long the log is retained after a transfer ends, because the receiver installs the snapshot before it asks for the log.
-    private const int RetainAfterCloseTicks = 600;
+    private const int RetainLogAfterSendTicks = 600;
 
     // Even a tiny snapshot pauses its receiver for several flushes.
-    private const long SnapshotCostBytesMin = 256 * 1024;
+    private const long SnapshotCostInLogBytesMin = 256 * 1024;
 
     private readonly List<TrackedSnapshot> _trackedSnapshots = [];
     private long _appliedBytes;
 
     /// <summary>How many bytes of log cost as much as a snapshot, judging by the largest transfer. It is zero until a transfer has ended.</summary>
-    public long SnapshotCostBytes { get; private set; }
+    public long SnapshotCostInLogBytes { get; private set; }
 
-    public void OnApplying(long bytes) => _appliedBytes += bytes;
+    public void AddAppliedBytes(long bytes) => _appliedBytes += bytes;
 
     public void OnOpened(StateOpenedInput snapshot, long nowTick) => _trackedSnapshots.Add(new TrackedSnapshot(snapshot, nowTick, _appliedBytes));
 
     public void OnClosed(LogIndex through, long nowTick)
     {
         if (_trackedSnapshots.Find(
-            sent => sent is { RetainUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is not { } closedSnapshot)
+            sent =>
+                sent is { RetainLogUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is not { } closedSnapshot)
             return;
-        closedSnapshot.RetainUntilTick = nowTick + RetainAfterCloseTicks;
-        SnapshotCostBytes = Math.Max(SnapshotCostBytes, Math.Max(closedSnapshot.Snapshot.BytesSent, SnapshotCostBytesMin));
+        closedSnapshot.RetainLogUntilTick = nowTick + RetainLogAfterSendTicks;
+        SnapshotCostInLogBytes = Math.Max(SnapshotCostInLogBytes, Math.Max(closedSnapshot.Snapshot.BytesSent, SnapshotCostInLogBytesMin));
     }
 
     /// <summary>Stops keeping the log for completed transfers once every member, and so the receiver, has applied entries beyond them.</summary>
@@ -43,7 +44,7 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
     {
         for (int i = _trackedSnapshots.Count - 1; i >= 0; i--)
         {
-            if (_trackedSnapshots[i].RetainUntilTick is not null && _trackedSnapshots[i].Snapshot.Position.Index < applied)
+            if (_trackedSnapshots[i].RetainLogUntilTick is not null && _trackedSnapshots[i].Snapshot.Position.Index < applied)
                 _trackedSnapshots.RemoveAt(i);
         }
     }
@@ -79,7 +80,7 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
                 trackedSnapshot.Snapshot.Cancel($"the transfer was cancelled, because {retainedBytes} bytes of log had to be kept for it. "
                     + "The link is too slow for the rate of writes, or the sender is low on disk space");
             }
-            if (isTooCostly || trackedSnapshot.RetainUntilTick <= nowTick)
+            if (isTooCostly || trackedSnapshot.RetainLogUntilTick <= nowTick)
                 _trackedSnapshots.RemoveAt(i);
             else
                 through = LogIndex.Min(through, trackedSnapshot.Snapshot.Position.Index);
@@ -89,6 +90,6 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
 
     private sealed record TrackedSnapshot(StateOpenedInput Snapshot, long OpenedTick, long AppliedBytesAtOpen)
     {
-        public long? RetainUntilTick { get; set; }
+        public long? RetainLogUntilTick { get; set; }
     }
 }

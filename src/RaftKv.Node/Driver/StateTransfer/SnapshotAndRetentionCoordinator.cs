@@ -65,7 +65,7 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
                 _installer.Handle(state);
                 break;
             case InstallBegunInput:
-                _installer.OnInstallRecorded();
+                _installer.OnInstallRecordedInLog();
                 break;
             case MachineInstalledInput installedInput:
                 _retention.OnCheckpointed(installedInput.Durable.Index);
@@ -94,7 +94,7 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     }
 
     /// <summary>Abandons any fetch in progress.</summary>
-    public void Stop() => _installer.Stop();
+    public void AbandonSnapshotFetch() => _installer.Stop();
 
     private void HandleSnapshotOpened(StateOpenedInput openedSnapshot)
     {

@@ -22,7 +22,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
     private bool _snapshotHasState;
 
     // Whether the log has recorded the installation, and the state machine has not finished it.
-    private bool _isInstallRecorded;
+    private bool _isInstallRecordedInLog;
 
     // The leader that offered the snapshot being fetched, and the snapshot's last entry once it is known.
     private (NodeId Leader, LogIndex Through) _currentFetch;
@@ -55,7 +55,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
         }
         (_isFetching, _currentFetch) = (true, (request.From, LogIndex.Zero));
         if (context.ApplySink.Receive(++_fetchId) is { } sink)
-            context.Transport.FetchSnapshot(context.Options.Group, request with { From = ChooseSource(request) }, sink);
+            context.Transport.FetchSnapshot(context.Options.Group, request with { From = ChooseSourceMember(request) }, sink);
         else
             OnFetchFailed("the state machine does not support snapshots, and the log no longer has the entries that it needs");
     }
@@ -83,17 +83,17 @@ internal sealed class SnapshotInstaller(DriverContext context)
         }
     }
 
-    public void OnInstallRecorded()
+    public void OnInstallRecordedInLog()
     {
-        Invariant.Check(IsInstalling && !_isInstallRecorded);
-        _isInstallRecorded = true;
+        Invariant.Check(IsInstalling && !_isInstallRecordedInLog);
+        _isInstallRecordedInLog = true;
         context.ApplySink.Install(_position, _configuration.Format, _snapshotHasState);
     }
 
     public void OnMachineInstalled()
     {
-        Invariant.Check(_isInstallRecorded);
-        _isInstallRecorded = false;
+        Invariant.Check(_isInstallRecordedInLog);
+        _isInstallRecordedInLog = false;
         context.LogSink.EndInstall();
     }
 
@@ -101,7 +101,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
     /// <returns>The snapshot's position.</returns>
     public LogPosition CompleteInstall()
     {
-        Invariant.Check(IsInstalling && !_isInstallRecorded);
+        Invariant.Check(IsInstalling && !_isInstallRecordedInLog);
         (IsInstalling, _fetchFailureCount) = (false, 0);
         _core.SnapshotInstalled(_position, _configuration);
         context.Observer.Installed(_position);
@@ -133,7 +133,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
 
     // Rotates through the members after failures. Any member's snapshot is as good as the leader's, and one member may have undetected damage in its
     // file. A member with an empty log knows only the leader, so it takes the other members from the offer.
-    private NodeId ChooseSource(SnapshotOrder request)
+    private NodeId ChooseSourceMember(SnapshotOrder request)
     {
         Configuration snapshotConfiguration = request.Configuration;
         List<NodeId> sources = [request.From];

@@ -5,13 +5,13 @@ namespace RaftKv.Node;
 
 /// <summary>The start of a checkpoint file. The saved state follows it, and the file ends with the CRC-32C of all earlier bytes.</summary>
 /// <param name="Position">The last command that the state includes.</param>
-/// <param name="Format">The state machine format at that command.</param>
-/// <param name="Version">The version of the file's layout.</param>
-internal readonly record struct CheckpointHeader(LogPosition Position, int Format, int Version = CheckpointHeader.CurrentVersion)
+/// <param name="MachineFormat">The state machine format at that command.</param>
+/// <param name="FileVersion">The version of the file's layout.</param>
+internal readonly record struct CheckpointHeader(LogPosition Position, int MachineFormat, int FileVersion = CheckpointHeader.CurrentFileVersion)
 {
     public const int SizeBytes = 32;
     public const int ChecksumBytes = sizeof(uint);
-    public const int CurrentVersion = 1;
+    public const int CurrentFileVersion = 1;
 
     private static ReadOnlySpan<byte> Magic => "RKVSTATE"u8;
 
@@ -30,8 +30,8 @@ internal readonly record struct CheckpointHeader(LogPosition Position, int Forma
     public void Write(Span<byte> bytes)
     {
         Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[8..], Version);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[12..], Format);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[8..], FileVersion);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[12..], MachineFormat);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], Position.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[24..], Position.Index.Value);
     }

@@ -54,8 +54,8 @@ internal sealed class CheckpointReader : CheckpointStream
         while (_offset < _endOffset)
             FillOrFlushBuffer();
         RequireChecksum(_file, _checksum);
-        if (Header.Version != CheckpointHeader.CurrentVersion)
-            throw new StorageIoException($"The checkpoint {_file.Name} has version {Header.Version}, which needs a later version of RaftKv.");
+        if (Header.FileVersion != CheckpointHeader.CurrentFileVersion)
+            throw new StorageIoException($"The checkpoint {_file.Name} has version {Header.FileVersion}, which needs a later version of RaftKv.");
     }
 
     public override int ReadByte()

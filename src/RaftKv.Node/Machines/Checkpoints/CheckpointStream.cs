@@ -10,7 +10,7 @@ internal abstract class CheckpointStream : Stream
 {
     protected const int BufferBytes = 64 * 1024;
 
-    private ExceptionDispatchInfo? _failure;
+    private ExceptionDispatchInfo? _diskFailure;
 
     public override bool CanRead => false;
 
@@ -42,7 +42,7 @@ internal abstract class CheckpointStream : Stream
     }
 
     /// <summary>Throws the disk's exception, if there was one.</summary>
-    public void ThrowIfFailed() => _failure?.Throw();
+    public void ThrowIfFailed() => _diskFailure?.Throw();
 
     /// <summary>Fills or empties the buffer.</summary>
     protected void FillOrFlushBuffer()
@@ -54,7 +54,7 @@ internal abstract class CheckpointStream : Stream
         }
         catch (Exception failure)
         {
-            _failure = ExceptionDispatchInfo.Capture(failure);
+            _diskFailure = ExceptionDispatchInfo.Capture(failure);
             throw;
         }
     }

@@ -6,17 +6,17 @@ namespace RaftKv.Node.Transport;
 /// <summary>The body of <see cref="FrameKind.Progress"/>: for each group, its ID and its applied index, 8 bytes each.</summary>
 internal static class AppliedIndexFrameCodec
 {
-    private const int ItemBytes = 16;
+    private const int BytesPerGroup = 16;
 
-    public static void Add(FrameBuffer frames, IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes)
+    public static void AddFrame(OutgoingFrameBuffer frames, IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes)
     {
         frames.BeginFrame();
         foreach ((GroupId group, LogIndex appliedIndex) in appliedIndexes)
         {
-            Span<byte> item = frames.GetSpan(ItemBytes);
+            Span<byte> item = frames.GetSpan(BytesPerGroup);
             BinaryPrimitives.WriteInt64LittleEndian(item, group.Value);
             BinaryPrimitives.WriteInt64LittleEndian(item[8..], appliedIndex.Value);
-            frames.Advance(ItemBytes);
+            frames.Advance(BytesPerGroup);
         }
         frames.EndFrame(FrameKind.Progress);
     }
@@ -25,9 +25,9 @@ internal static class AppliedIndexFrameCodec
     public static bool TryRead(ReadOnlySpan<byte> body, List<(GroupId Group, LogIndex Applied)> appliedIndexes)
     {
         appliedIndexes.Clear();
-        if (body.Length % ItemBytes != 0)
+        if (body.Length % BytesPerGroup != 0)
             return false;
-        for (; body.Length > 0; body = body[ItemBytes..])
+        for (; body.Length > 0; body = body[BytesPerGroup..])
         {
             long group = BinaryPrimitives.ReadInt64LittleEndian(body);
             long appliedIndex = BinaryPrimitives.ReadInt64LittleEndian(body[8..]);

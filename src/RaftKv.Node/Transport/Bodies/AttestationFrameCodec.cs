@@ -14,7 +14,7 @@ internal static class AttestationFrameCodec
     private const byte MajorityDigestKind = 2;
     private const int HeaderBytes = 33;
 
-    public static void Add(FrameBuffer frames, AttestationNotice message)
+    public static void AddFrame(OutgoingFrameBuffer frames, AttestationNotice message)
     {
         frames.BeginFrame();
         int length = HeaderBytes + message.Digest.Length;

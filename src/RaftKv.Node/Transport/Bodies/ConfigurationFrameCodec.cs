@@ -11,29 +11,29 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 internal static class ConfigurationFrameCodec
 {
-    private const int FixedBytes = 17;
+    private const int FixedFieldsBytes = 17;
     private const int CommittedFlagOffset = 16;
 
-    public static void Add(FrameBuffer frames, MemberNotice announcement)
+    public static void AddFrame(OutgoingFrameBuffer frames, MemberNotice announcement)
     {
         byte[] configuration = ConfigurationCodec.Encode(announcement.Configuration);
-        byte[] body = new byte[FixedBytes + configuration.Length];
+        byte[] body = new byte[FixedFieldsBytes + configuration.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, announcement.Group.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), announcement.Index.Value);
         body[CommittedFlagOffset] = announcement.IsCommitted ? (byte)1 : (byte)0;
-        configuration.CopyTo(body, FixedBytes);
-        frames.Add(FrameKind.Members, body);
+        configuration.CopyTo(body, FixedFieldsBytes);
+        frames.AddFrame(FrameKind.Members, body);
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static MemberNotice? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < FixedBytes)
+        if (bytes.Length < FixedFieldsBytes)
             return null;
         long group = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         long index = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
         if (group < 0 || index < 0 || bytes[CommittedFlagOffset] > 1
-            || !ConfigurationCodec.TryDecode(bytes[FixedBytes..], out Configuration configuration))
+            || !ConfigurationCodec.TryDecode(bytes[FixedFieldsBytes..], out Configuration configuration))
             return null;
         return new MemberNotice(new GroupId(group), new LogIndex(index), bytes[CommittedFlagOffset] == 1, configuration);
     }

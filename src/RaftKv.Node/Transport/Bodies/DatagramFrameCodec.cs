@@ -11,7 +11,7 @@ internal static class DatagramFrameCodec
 
     private const int HeaderBytes = 8;
 
-    public static void Add(FrameBuffer frames, GroupId group, ReadOnlySpan<byte> datagram)
+    public static void AddFrame(OutgoingFrameBuffer frames, GroupId group, ReadOnlySpan<byte> datagram)
     {
         frames.BeginFrame();
         Span<byte> body = frames.GetSpan(HeaderBytes + datagram.Length);

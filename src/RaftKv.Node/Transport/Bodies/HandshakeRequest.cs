@@ -29,9 +29,9 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed class HandshakeRequest
 {
-    public const int BytesMax = 1024;
+    public const int BodyBytesMax = 1024;
 
-    private const int FixedBytes = 21;
+    private const int FixedFieldsBytes = 21;
 
     public required string ClusterId { get; init; }
 
@@ -42,37 +42,37 @@ internal sealed class HandshakeRequest
 
     public required ConnectionPurpose Purpose { get; init; }
 
-    public byte VersionMin { get; init; } = WireFormat.VersionMin;
+    public byte WireVersionMin { get; init; } = WireFormat.VersionMin;
 
-    public byte VersionMax { get; init; } = WireFormat.VersionMax;
+    public byte WireVersionMax { get; init; } = WireFormat.VersionMax;
 
     public byte FeatureFlags { get; init; }
 
     /// <summary>The sender's address, so that a node that does not know the sender can connect back. Empty if the sender does not know it.</summary>
-    public string Address { get; init; } = "";
+    public string AdvertisedAddress { get; init; } = "";
 
     /// <summary>The log formats that the sender's build supports.</summary>
-    public LogFormatRange Formats { get; init; } = LogFormatRange.First;
+    public LogFormatRange SupportedLogFormats { get; init; } = LogFormatRange.First;
 
     /// <summary>The sender's statement about its process and its directory, or null if its build sends none.</summary>
     public MemberIdentityInfo? IdentityInfo { get; init; }
 
     public byte[] Encode()
     {
-        int identityOffset = FixedBytes + ClusterId.Length + 1 + Address.Length + LogFormatRangeCodec.EncodedBytes;
+        int identityOffset = FixedFieldsBytes + ClusterId.Length + 1 + AdvertisedAddress.Length + LogFormatRangeCodec.EncodedBytes;
         byte[] body = new byte[identityOffset + MemberIdentityInfo.EncodedSize(IdentityInfo)];
         BinaryPrimitives.WriteInt64LittleEndian(body, From.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), To.Value);
-        body[16] = VersionMin;
-        body[17] = VersionMax;
+        body[16] = WireVersionMin;
+        body[17] = WireVersionMax;
         body[18] = FeatureFlags;
         body[19] = (byte)Purpose;
         body[20] = (byte)ClusterId.Length;
-        Encoding.ASCII.GetBytes(ClusterId, body.AsSpan(FixedBytes));
-        Span<byte> bytesAfterClusterId = body.AsSpan(FixedBytes + ClusterId.Length);
-        bytesAfterClusterId[0] = (byte)Address.Length;
-        Encoding.ASCII.GetBytes(Address, bytesAfterClusterId[1..]);
-        LogFormatRangeCodec.Write(bytesAfterClusterId[(1 + Address.Length)..], Formats);
+        Encoding.ASCII.GetBytes(ClusterId, body.AsSpan(FixedFieldsBytes));
+        Span<byte> bytesAfterClusterId = body.AsSpan(FixedFieldsBytes + ClusterId.Length);
+        bytesAfterClusterId[0] = (byte)AdvertisedAddress.Length;
+        Encoding.ASCII.GetBytes(AdvertisedAddress, bytesAfterClusterId[1..]);
+        LogFormatRangeCodec.Write(bytesAfterClusterId[(1 + AdvertisedAddress.Length)..], SupportedLogFormats);
         MemberIdentityInfo.Write(body.AsSpan(identityOffset), IdentityInfo);
         return body;
     }
@@ -80,7 +80,7 @@ internal sealed class HandshakeRequest
     /// <summary>Returns null if the body is malformed.</summary>
     public static HandshakeRequest? Decode(in ReadOnlySequence<byte> body)
     {
-        if (body.Length is < FixedBytes or > BytesMax)
+        if (body.Length is < FixedFieldsBytes or > BodyBytesMax)
             return null;
         byte[] bytes = body.ToArray();
         long senderId = BinaryPrimitives.ReadInt64LittleEndian(bytes);
@@ -88,9 +88,9 @@ internal sealed class HandshakeRequest
         int clusterIdBytes = bytes[20];
         bool isForAnyMember = recipientId == 0
             && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator;
-        if (clusterIdBytes > bytes.Length - FixedBytes || senderId < 1 || (recipientId < 1 && !isForAnyMember) || bytes[16] > bytes[17])
+        if (clusterIdBytes > bytes.Length - FixedFieldsBytes || senderId < 1 || (recipientId < 1 && !isForAnyMember) || bytes[16] > bytes[17])
             return null;
-        ReadOnlySpan<byte> bytesAfterClusterId = bytes.AsSpan(FixedBytes + clusterIdBytes);
+        ReadOnlySpan<byte> bytesAfterClusterId = bytes.AsSpan(FixedFieldsBytes + clusterIdBytes);
         int addressBytes = bytesAfterClusterId.IsEmpty ? 0 : bytesAfterClusterId[0];
         if (addressBytes > 0 && addressBytes >= bytesAfterClusterId.Length)
             return null;
@@ -103,15 +103,15 @@ internal sealed class HandshakeRequest
             return null;
         return new HandshakeRequest
         {
-            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedBytes, clusterIdBytes)),
+            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedFieldsBytes, clusterIdBytes)),
             From = new NodeId(senderId),
             To = new NodeId(recipientId),
-            VersionMin = bytes[16],
-            VersionMax = bytes[17],
+            WireVersionMin = bytes[16],
+            WireVersionMax = bytes[17],
             FeatureFlags = bytes[18],
             Purpose = (ConnectionPurpose)bytes[19],
-            Address = addressBytes == 0 ? "" : Encoding.ASCII.GetString(bytesAfterClusterId.Slice(1, addressBytes)),
-            Formats = formats,
+            AdvertisedAddress = addressBytes == 0 ? "" : Encoding.ASCII.GetString(bytesAfterClusterId.Slice(1, addressBytes)),
+            SupportedLogFormats = formats,
             IdentityInfo = identityInfo,
         };
     }

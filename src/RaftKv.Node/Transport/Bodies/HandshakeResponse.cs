@@ -3,33 +3,34 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>The response to an accepted hello, with the negotiated version and features.</summary>
-/// <param name="Version">The highest version that both sides support.</param>
+/// <param name="WireVersion">The highest version that both sides support.</param>
 /// <param name="FeatureFlags">The features offered in the hello that the acceptor supports too.</param>
-/// <param name="Formats">The log formats that the acceptor's build supports.</param>
+/// <param name="SupportedLogFormats">The log formats that the acceptor's build supports.</param>
 /// <param name="IdentityInfo">The acceptor's statement about its process and its directory, or null if its build sends none.</param>
 /// <remarks>
 /// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="LogFormatRangeCodec"/>), then the <see cref="MemberIdentityInfo"/>. Earlier
 /// builds omit one or both of the last two. Trailing bytes are ignored, so that later versions can append fields.
 /// </remarks>
-internal readonly record struct HandshakeResponse(byte Version, byte FeatureFlags, LogFormatRange Formats, MemberIdentityInfo? IdentityInfo = null)
+internal readonly record struct HandshakeResponse(
+    byte WireVersion, byte FeatureFlags, LogFormatRange SupportedLogFormats, MemberIdentityInfo? IdentityInfo = null)
 {
-    private const int FixedBytes = 2;
+    private const int FixedFieldsBytes = 2;
 
     public byte[] Encode()
     {
-        byte[] body = new byte[FixedBytes + LogFormatRangeCodec.EncodedBytes + MemberIdentityInfo.EncodedSize(IdentityInfo)];
-        (body[0], body[1]) = (Version, FeatureFlags);
-        LogFormatRangeCodec.Write(body.AsSpan(FixedBytes), Formats);
-        MemberIdentityInfo.Write(body.AsSpan(FixedBytes + LogFormatRangeCodec.EncodedBytes), IdentityInfo);
+        byte[] body = new byte[FixedFieldsBytes + LogFormatRangeCodec.EncodedBytes + MemberIdentityInfo.EncodedSize(IdentityInfo)];
+        (body[0], body[1]) = (WireVersion, FeatureFlags);
+        LogFormatRangeCodec.Write(body.AsSpan(FixedFieldsBytes), SupportedLogFormats);
+        MemberIdentityInfo.Write(body.AsSpan(FixedFieldsBytes + LogFormatRangeCodec.EncodedBytes), IdentityInfo);
         return body;
     }
 
     /// <summary>Returns null if the body is malformed or has a version that this node does not support.</summary>
     public static HandshakeResponse? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)
+        if (body.Length < FixedFieldsBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)
             return null;
-        ReadOnlySpan<byte> remainingBytes = body[FixedBytes..];
+        ReadOnlySpan<byte> remainingBytes = body[FixedFieldsBytes..];
         return LogFormatRangeCodec.Read(remainingBytes) is { } formats
             && MemberIdentityInfo.TryRead(
                 remainingBytes.IsEmpty ? remainingBytes : remainingBytes[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? info)

@@ -19,7 +19,7 @@ internal static class LogRepairFrameCodec
     private const int MissingRangeBytes = 32;
     private const int EntryHeaderBytes = 21;
 
-    public static void Add(FrameBuffer frames, RepairNotice message)
+    public static void Add(OutgoingFrameBuffer frames, RepairNotice message)
     {
         frames.BeginFrame();
         (byte kind, LogHole? hole) = message switch
@@ -32,7 +32,7 @@ internal static class LogRepairFrameCodec
         header[0] = kind;
         BinaryPrimitives.WriteInt64LittleEndian(header[1..], message.Group.Value);
         if (hole is { } missingRange)
-            Write(header[HeaderBytes..], missingRange);
+            WriteMissingRange(header[HeaderBytes..], missingRange);
         frames.Advance(HeaderBytes + (hole is null ? 0 : MissingRangeBytes));
         if (message is RepairAnswer repairResponse)
         {
@@ -52,7 +52,7 @@ internal static class LogRepairFrameCodec
         bytes = bytes[HeaderBytes..];
         if (kind == WaitKind)
             return bytes.IsEmpty ? new RepairWait(group) : null;
-        if (kind is not (RequestKind or ResponseKind) || bytes.Length < MissingRangeBytes || ReadHole(bytes) is not { } hole)
+        if (kind is not (RequestKind or ResponseKind) || bytes.Length < MissingRangeBytes || ReadMissingRange(bytes) is not { } hole)
             return null;
         bytes = bytes[MissingRangeBytes..];
         if (kind == RequestKind)
@@ -60,7 +60,7 @@ internal static class LogRepairFrameCodec
         return TryReadEntries(bytes, out List<Entry> entries) ? new RepairAnswer(group, hole, entries.ToArray()) : null;
     }
 
-    private static void Add(FrameBuffer frames, Entry entry)
+    private static void Add(OutgoingFrameBuffer frames, Entry entry)
     {
         int length = EntryHeaderBytes + entry.Payload.Length;
         Span<byte> bytes = frames.GetSpan(length);
@@ -71,14 +71,14 @@ internal static class LogRepairFrameCodec
         frames.Advance(length);
     }
 
-    private static void Write(Span<byte> bytes, LogHole hole)
+    private static void WriteMissingRange(Span<byte> bytes, LogHole hole)
     {
         BinaryPrimitives.WriteInt64LittleEndian(bytes, hole.First.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], hole.Last.Value);
         LogPositionCodec.Write(bytes[16..], hole.Anchor);
     }
 
-    private static LogHole? ReadHole(ReadOnlySpan<byte> bytes)
+    private static LogHole? ReadMissingRange(ReadOnlySpan<byte> bytes)
     {
         long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         long lastIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);

@@ -8,18 +8,18 @@ namespace RaftKv.Node.Transport;
 /// omit it.
 /// </summary>
 /// <param name="ProcessInstanceId">A random, nonzero number for each process. It distinguishes two processes that use the same member ID.</param>
-/// <param name="Groups">The groups for which the directory has committed data, at most <see cref="GroupsMax"/>.</param>
+/// <param name="Groups">The groups for which the directory has committed data, at most <see cref="GroupsPerHandshakeMax"/>.</param>
 /// <remarks><code>run: 8 bytes, how many groups: 1 byte, for each group, identity and disk: 8 bytes each. Little-endian.</code></remarks>
 internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<GroupIdentityInfo> Groups)
 {
     /// <summary>The most groups that fit in a hello. That is enough, because one common group reveals a directory from another cluster.</summary>
-    public const int GroupsMax = 24;
+    public const int GroupsPerHandshakeMax = 24;
 
-    private const int FixedBytes = sizeof(long) + 1;
-    private const int GroupBytes = 3 * sizeof(long);
+    private const int FixedFieldsBytes = sizeof(long) + 1;
+    private const int BytesPerGroup = 3 * sizeof(long);
 
     /// <summary>Adds a frame with an updated statement.</summary>
-    public static void AddFrame(FrameBuffer frames, MemberIdentityInfo info)
+    public static void AddFrame(OutgoingFrameBuffer frames, MemberIdentityInfo info)
     {
         frames.BeginFrame();
         int length = EncodedSize(info);
@@ -28,7 +28,7 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
         frames.EndFrame(FrameKind.IdentityUpdate);
     }
 
-    public static int EncodedSize(MemberIdentityInfo? info) => info is null ? 0 : FixedBytes + info.Groups.Count * GroupBytes;
+    public static int EncodedSize(MemberIdentityInfo? info) => info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup;
 
     public static void Write(Span<byte> destination, MemberIdentityInfo? info)
     {
@@ -36,13 +36,13 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
             return;
         BinaryPrimitives.WriteInt64LittleEndian(destination, info.ProcessInstanceId);
         destination[sizeof(long)] = checked((byte)info.Groups.Count);
-        destination = destination[FixedBytes..];
+        destination = destination[FixedFieldsBytes..];
         foreach (GroupIdentityInfo group in info.Groups)
         {
             BinaryPrimitives.WriteInt64LittleEndian(destination, group.Group.Value);
             BinaryPrimitives.WriteInt64LittleEndian(destination[8..], group.Identity);
             BinaryPrimitives.WriteInt64LittleEndian(destination[16..], group.Incarnation);
-            destination = destination[GroupBytes..];
+            destination = destination[BytesPerGroup..];
         }
     }
 
@@ -52,12 +52,12 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
         info = null;
         if (source.IsEmpty)
             return true;
-        if (source.Length < FixedBytes || source.Length < FixedBytes + source[sizeof(long)] * GroupBytes)
+        if (source.Length < FixedFieldsBytes || source.Length < FixedFieldsBytes + source[sizeof(long)] * BytesPerGroup)
             return false;
         GroupIdentityInfo[] groups = new GroupIdentityInfo[source[sizeof(long)]];
         for (int i = 0; i < groups.Length; i++)
         {
-            ReadOnlySpan<byte> group = source[(FixedBytes + i * GroupBytes)..];
+            ReadOnlySpan<byte> group = source[(FixedFieldsBytes + i * BytesPerGroup)..];
             groups[i] = new GroupIdentityInfo(
                 new GroupId(BinaryPrimitives.ReadInt64LittleEndian(group)),
                 BinaryPrimitives.ReadInt64LittleEndian(group[8..]),

@@ -15,9 +15,9 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
 {
-    public const int BytesMax = FixedBytes + byte.MaxValue;
+    public const int BodyBytesMax = FixedFieldsBytes + byte.MaxValue;
 
-    private const int FixedBytes = 26;
+    private const int FixedFieldsBytes = 26;
 
     /// <summary>Encodes the body.</summary>
     /// <param name="supportsSafetyChecks">
@@ -26,25 +26,25 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
     public byte[] Encode(bool supportsSafetyChecks = true)
     {
         string address = Change.Address ?? "";
-        byte[] body = new byte[FixedBytes + address.Length];
+        byte[] body = new byte[FixedFieldsBytes + address.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, Group.Value);
         body[8] = supportsSafetyChecks ? Change.WireKindWithFlags : (byte)Change.Kind;
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(9), Change.Node.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(17), Change.ReplacedNode.Value);
         body[25] = (byte)address.Length;
-        Encoding.ASCII.GetBytes(address, body.AsSpan(FixedBytes));
+        Encoding.ASCII.GetBytes(address, body.AsSpan(FixedFieldsBytes));
         return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static MembershipRequest? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedBytes || body.Length != FixedBytes + body[25])
+        if (body.Length < FixedFieldsBytes || body.Length != FixedFieldsBytes + body[25])
             return null;
         long group = BinaryPrimitives.ReadInt64LittleEndian(body);
         NodeId node = new(BinaryPrimitives.ReadInt64LittleEndian(body[9..]));
         NodeId replacedMember = new(BinaryPrimitives.ReadInt64LittleEndian(body[17..]));
-        string? address = body[25] == 0 ? null : Encoding.ASCII.GetString(body[FixedBytes..]);
+        string? address = body[25] == 0 ? null : Encoding.ASCII.GetString(body[FixedFieldsBytes..]);
         MembershipChange? change = MembershipChange.FromWire(body[8], node, address, replacedMember);
         return group < 0 || change is null ? null : new MembershipRequest(new GroupId(group), change);
     }

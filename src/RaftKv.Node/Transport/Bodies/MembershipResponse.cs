@@ -14,9 +14,9 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed record MembershipResponse(MembershipResponseStatus Status, NodeId Leader, string LeaderAddress, string Reason)
 {
-    public const int BytesMax = 4096;
+    public const int BodyBytesMax = 4096;
 
-    private const int FixedBytes = 10;
+    private const int FixedFieldsBytes = 10;
 
     /// <summary>Encodes the body.</summary>
     /// <param name="supportsSafetyChecks">
@@ -25,12 +25,12 @@ internal sealed record MembershipResponse(MembershipResponseStatus Status, NodeI
     public byte[] Encode(bool supportsSafetyChecks = true)
     {
         byte[] reason = Encoding.UTF8.GetBytes(Reason);
-        int reasonOffset = FixedBytes + LeaderAddress.Length;
-        byte[] body = new byte[Math.Min(BytesMax, reasonOffset + reason.Length)];
+        int reasonOffset = FixedFieldsBytes + LeaderAddress.Length;
+        byte[] body = new byte[Math.Min(BodyBytesMax, reasonOffset + reason.Length)];
         body[0] = (byte)(supportsSafetyChecks || Status < MembershipResponseStatus.Unhealthy ? Status : MembershipResponseStatus.Refused);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(1), Leader.Value);
         body[9] = (byte)LeaderAddress.Length;
-        Encoding.ASCII.GetBytes(LeaderAddress, body.AsSpan(FixedBytes));
+        Encoding.ASCII.GetBytes(LeaderAddress, body.AsSpan(FixedFieldsBytes));
         reason.AsSpan(0, body.Length - reasonOffset).CopyTo(body.AsSpan(reasonOffset));
         return body;
     }
@@ -38,13 +38,13 @@ internal sealed record MembershipResponse(MembershipResponseStatus Status, NodeI
     /// <summary>Returns null if the body is malformed.</summary>
     public static MembershipResponse? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedBytes || body.Length < FixedBytes + body[9] || !Enum.IsDefined((MembershipResponseStatus)body[0]))
+        if (body.Length < FixedFieldsBytes || body.Length < FixedFieldsBytes + body[9] || !Enum.IsDefined((MembershipResponseStatus)body[0]))
             return null;
         long leader = BinaryPrimitives.ReadInt64LittleEndian(body[1..]);
         return leader < 0 ? null : new MembershipResponse(
             (MembershipResponseStatus)body[0],
             new NodeId(leader),
-            Encoding.ASCII.GetString(body.Slice(FixedBytes, body[9])),
-            Encoding.UTF8.GetString(body[(FixedBytes + body[9])..]));
+            Encoding.ASCII.GetString(body.Slice(FixedFieldsBytes, body[9])),
+            Encoding.UTF8.GetString(body[(FixedFieldsBytes + body[9])..]));
     }
 }

@@ -18,13 +18,13 @@ internal static class CertificateUtilities
         string.Concat(paths.OfType<string>().Select(path => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))));
 
     /// <summary>Describes a certificate and the trusted authorities, for the event of a reload.</summary>
-    public static string Summarize(X509Certificate2 certificate, X509Certificate2Collection? roots) =>
+    public static string DescribeCertificateAndRoots(X509Certificate2 certificate, X509Certificate2Collection? roots) =>
         $"{certificate.Subject} is valid until {certificate.NotAfter.ToUniversalTime():u}"
         + (roots is null ? "" : $"; trusted: {string.Join("; ", roots.Select(static root => $"{root.Subject} ({root.Thumbprint})"))}");
 
     /// <summary>Reads a certificate, its key, and the intermediates that follow it in its file.</summary>
     /// <exception cref="CryptographicException">The files are not a certificate and its key.</exception>
-    public static (X509Certificate2 Own, X509Certificate2Collection Intermediates) ReadWithKey(string certificatePath, string keyPath)
+    public static (X509Certificate2 Own, X509Certificate2Collection Intermediates) ReadCertificateWithKey(string certificatePath, string keyPath)
     {
         X509Certificate2Collection chain = [];
         chain.ImportFromPemFile(certificatePath);
@@ -49,13 +49,14 @@ internal static class CertificateUtilities
     /// <param name="trustedPath">The certificates that the server's must chain to, or null for the system's roots.</param>
     /// <param name="certificatePath">The client's certificate, or null for none.</param>
     /// <param name="keyPath">The certificate's key, or null if it is in the same file.</param>
-    /// <inheritdoc cref="ReadWithKey"/>
+    /// <inheritdoc cref="ReadCertificateWithKey"/>
     public static SslClientAuthenticationOptions CreateClientTlsOptions(string? trustedPath, string? certificatePath, string? keyPath)
     {
         SslClientAuthenticationOptions tlsOptions = new();
         if (certificatePath is not null)
         {
-            (X509Certificate2 certificate, X509Certificate2Collection intermediates) = ReadWithKey(certificatePath, keyPath ?? certificatePath);
+            (X509Certificate2 certificate, X509Certificate2Collection intermediates) = ReadCertificateWithKey(
+                certificatePath, keyPath ?? certificatePath);
             tlsOptions.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
         }
         if (trustedPath is null)
@@ -104,7 +105,7 @@ internal static class CertificateUtilities
         if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
             return null;
         X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : ChainErrors(chain);
-        return flags == X509ChainStatusFlags.NoError ? null : Describe(peerCertificate, flags);
+        return flags == X509ChainStatusFlags.NoError ? null : DescribeChainErrors(peerCertificate, flags);
     }
 
     // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
@@ -131,7 +132,7 @@ internal static class CertificateUtilities
         statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, status) => all | status.Status);
 
     // An invalid signature means that another root with the same name has issued the certificate.
-    private static string Describe(X509Certificate2 peerCertificate, X509ChainStatusFlags flags)
+    private static string DescribeChainErrors(X509Certificate2 peerCertificate, X509ChainStatusFlags flags)
     {
         const X509ChainStatusFlags UntrustedFlags = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain
             | X509ChainStatusFlags.NotSignatureValid;

@@ -45,7 +45,7 @@ public sealed class PemCertificateSource : ICertificateSource
         try
         {
             _filesHash = ComputeFilesHash();
-            _currentCertificates = Read();
+            _currentCertificates = ReadPemFiles();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
@@ -83,10 +83,10 @@ public sealed class PemCertificateSource : ICertificateSource
                 string filesHash = ComputeFilesHash();
                 if (filesHash != _filesHash)
                 {
-                    (_currentCertificates, _filesHash) = (Read(), filesHash);
+                    (_currentCertificates, _filesHash) = (ReadPemFiles(), filesHash);
                     NodeLog.CertificatesReloaded(
                         _logger, _certificatePath,
-                        CertificateUtilities.Summarize(_currentCertificates.Certificate, _currentCertificates.TrustedRoots));
+                        CertificateUtilities.DescribeCertificateAndRoots(_currentCertificates.Certificate, _currentCertificates.TrustedRoots));
                 }
                 _reloadError = null;
             }
@@ -102,9 +102,10 @@ public sealed class PemCertificateSource : ICertificateSource
 
     private string ComputeFilesHash() => CertificateUtilities.HashFiles(_certificatePath, _keyPath, _rootsPath);
 
-    private TransportCertificates Read()
+    private TransportCertificates ReadPemFiles()
     {
-        (X509Certificate2 certificate, X509Certificate2Collection intermediates) = CertificateUtilities.ReadWithKey(_certificatePath, _keyPath);
+        (X509Certificate2 certificate, X509Certificate2Collection intermediates) =
+            CertificateUtilities.ReadCertificateWithKey(_certificatePath, _keyPath);
         return CreateCertificates(certificate, intermediates, CertificateUtilities.ReadRoots(_rootsPath));
     }
 

@@ -15,9 +15,9 @@ internal sealed class ConnectionAcceptor(
     Func<NodeId, bool> isPeer)
 {
     /// <summary>How many connections may wait to be accepted.</summary>
-    public const int Backlog = 512;
+    public const int ListenBacklog = 512;
 
-    private const string RemovedReason = "it is no longer a member";
+    private const string MemberRemovedCloseReason = "it is no longer a member";
 
     private static readonly TimeSpan AcceptRetryDelay = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.5);
@@ -67,14 +67,14 @@ internal sealed class ConnectionAcceptor(
     }
 
     /// <summary>Closes the connections of nodes that are no longer peers, or that turn out to belong to another cluster.</summary>
-    public void CloseNonPeers()
+    public void CloseNonPeerConnections()
     {
         lock (_lock)
         {
             foreach ((NodeId peer, _, PeerConnection connection) in _establishedConnections)
             {
                 if (!isPeer(peer))
-                    connection.Close(RemovedReason);
+                    connection.Close(MemberRemovedCloseReason);
                 else if (options.IdentityTracker?.FindClusterMismatch(peer, connection.PeerIdentity) is { } mismatch)
                     connection.Close(mismatch);
             }
@@ -91,7 +91,7 @@ internal sealed class ConnectionAcceptor(
         {
             foreach ((NodeId from, ConnectionPurpose purpose, PeerConnection connection) in _establishedConnections)
             {
-                if (from == peer && purpose == ConnectionPurpose.Messages && connection.IdleTime >= options.SilenceTimeout / 2)
+                if (from == peer && purpose == ConnectionPurpose.Messages && connection.TimeSinceLastReceive >= options.SilenceTimeout / 2)
                     connection.Close("it was idle while the member was unreachable");
             }
         }
@@ -103,7 +103,7 @@ internal sealed class ConnectionAcceptor(
         try
         {
             socket = listener.Accept();
-            StartHandshake(PeerConnection.FromSocket(socket, options.Port), listener.LocalEndPoint!, stopping);
+            StartHandshake(PeerConnection.FromSocket(socket, options.ListenPort), listener.LocalEndPoint!, stopping);
         }
         catch (ArgumentException e) when (e.ParamName == "socketAddress")
         {
@@ -121,7 +121,7 @@ internal sealed class ConnectionAcceptor(
     private void StartHandshake(PeerConnection connection, EndPoint listener, CancellationToken stopping)
     {
         LinkedListNode<PeerConnection> entry = AddHandshakingConnection(connection);
-        threads.Add(() => Serve(entry, listener, stopping));
+        threads.Enqueue(() => Serve(entry, listener, stopping));
     }
 
     private void Serve(LinkedListNode<PeerConnection> entry, EndPoint listener, CancellationToken stopping)
@@ -176,15 +176,15 @@ internal sealed class ConnectionAcceptor(
         string? certificateUriError = hello is null
             ? null
             : TlsHandshake.ValidateCertificateUris(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
-        refusal ??= HandshakeRefusal.Of(certificateUriError) ?? HelloReader.Validate(hello!, options, isPeer);
-        refusal ??= duplicateCheck.Check(hello!, remoteAddress, stopping);
+        refusal ??= HandshakeRefusal.Of(certificateUriError) ?? HandshakeRequestReader.Validate(hello!, options, isPeer);
+        refusal ??= duplicateCheck.RefuseIfDuplicate(hello!, remoteAddress, stopping);
         if (connection.CanSend)
-            Respond(connection, hello, refusal);
-        if (hello is not null && certificateUriError is null && HelloReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
+            RespondToHello(connection, hello, refusal);
+        if (hello is not null && certificateUriError is null && HandshakeRequestReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
         // With Peers, a joining replica is normally rejected at first, so that is not logged. If it stays rejected, it logs that itself.
         if (refusal is not null)
-            return options.DiscoveryHandler is not null && refusal.Code == RefusalCode.NotAPeer ? "" : refusal.Text;
+            return options.DiscoveryHandler is not null && refusal.Code == HandshakeRefusalCode.NotAPeer ? "" : refusal.Text;
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {
@@ -194,7 +194,7 @@ internal sealed class ConnectionAcceptor(
         // These dialers may not be members, so their connections are not tracked as established.
         if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
             return server.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
-        RegisterEstablished(peer, hello.Purpose, connection);
+        TrackEstablishedConnection(peer, hello.Purpose, connection);
         try
         {
             return server.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
@@ -211,13 +211,14 @@ internal sealed class ConnectionAcceptor(
         PeerConnection connection = entry.Value;
         try
         {
-            using ConnectionDeadline deadline = new(options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
+            using ConnectionDeadlineTimer deadline = new(
+                options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
             deadline.Start();
-            if (_tlsHandshake.Accept(connection, listener) is { } tlsRefusal)
+            if (_tlsHandshake.SecureInbound(connection, listener) is { } tlsRefusal)
                 return (null, tlsRefusal);
-            if (_secretHandshake.Accept(connection) is { } refusal)
+            if (_secretHandshake.AuthenticateAsAcceptor(connection) is { } refusal)
                 return (null, refusal);
-            return HelloReader.Read(connection, _handshakeFormat);
+            return HandshakeRequestReader.Read(connection, _handshakeFormat);
         }
         finally
         {
@@ -234,14 +235,14 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private void Respond(PeerConnection connection, HandshakeRequest? hello, HandshakeRefusal? refusal)
+    private void RespondToHello(PeerConnection connection, HandshakeRequest? hello, HandshakeRefusal? refusal)
     {
         // Respond in the other cluster's frame format, so that the dialer can read it. An empty member of that cluster then does not bootstrap,
         // because this member may be that cluster's survivor, recovered under a new name.
-        if (refusal?.Code == RefusalCode.WrongCluster && options.IdentityTracker?.ExistingClusterMessage is { } existingClusterMessage
-            && HelloReader.FormatOfForeignPeer(connection, _handshakeFormat, options.Self) is { } peerFormat)
+        if (refusal?.Code == HandshakeRefusalCode.WrongCluster && options.IdentityTracker?.ExistingClusterMessage is { } existingClusterMessage
+            && HandshakeRequestReader.WireFormatOfOtherCluster(connection, _handshakeFormat, options.Self) is { } peerFormat)
         {
-            HandshakeRefusal.Send(connection, peerFormat, $"{refusal.Text}: {existingClusterMessage}", RefusalCode.HasCluster);
+            HandshakeRefusal.Send(connection, peerFormat, $"{refusal.Text}: {existingClusterMessage}", HandshakeRefusalCode.HasCluster);
             return;
         }
         if (refusal is not null)
@@ -250,13 +251,13 @@ internal sealed class ConnectionAcceptor(
             return;
         }
         HandshakeResponse handshakeResponse = new(
-            Math.Min(hello!.VersionMax, WireFormat.VersionMax), (byte)(hello.FeatureFlags & options.FeatureFlags), options.Formats,
-            options.IdentityTracker?.IdentityInfoFor(hello.From));
+            Math.Min(hello!.WireVersionMax, WireFormat.VersionMax), (byte)(hello.FeatureFlags & options.FeatureFlags), options.Formats,
+            options.IdentityTracker?.GetOwnIdentityToSend(hello.From));
         connection.PeerIdentity = hello.IdentityInfo;
         connection.PeerHasLeaseReads = (hello.FeatureFlags & WireFormat.LeaseReadsFlag) != 0;
-        connection.Format = _handshakeFormat with { Version = handshakeResponse.Version, FeatureFlags = handshakeResponse.FeatureFlags };
-        FrameBuffer response = new(_handshakeFormat);
-        response.Add(FrameKind.Welcome, handshakeResponse.Encode());
+        connection.Format = _handshakeFormat with { Version = handshakeResponse.WireVersion, FeatureFlags = handshakeResponse.FeatureFlags };
+        OutgoingFrameBuffer response = new(_handshakeFormat);
+        response.AddFrame(FrameKind.Welcome, handshakeResponse.Encode());
         connection.Send(response.WrittenMemory.Span);
     }
 
@@ -273,7 +274,7 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private void RegisterEstablished(NodeId peer, ConnectionPurpose purpose, PeerConnection connection)
+    private void TrackEstablishedConnection(NodeId peer, ConnectionPurpose purpose, PeerConnection connection)
     {
         lock (_lock)
         {
@@ -285,7 +286,7 @@ internal sealed class ConnectionAcceptor(
             _establishedConnections.Add((peer, purpose, connection));
             // The peer may have been removed since it was checked.
             if (!isPeer(peer))
-                connection.Close(RemovedReason);
+                connection.Close(MemberRemovedCloseReason);
         }
     }
 }

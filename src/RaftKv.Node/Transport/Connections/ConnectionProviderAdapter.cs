@@ -21,7 +21,7 @@ internal static class ConnectionProviderAdapter
             {
                 MemberConnection providedConnection = await open().ConfigureAwait(false)
                     ?? throw new IOException("The connection provider returned null instead of a stream.");
-                return new PeerConnection(new ProviderStreamAdapter(providedConnection.Stream), providedConnection.RemoteAddress
+                return new PeerConnection(new CustomConnectionStream(providedConnection.Stream), providedConnection.RemoteAddress
                     ?? dialedAddress, providedConnection.OwnAddress);
             },
             CancellationToken.None);
@@ -37,12 +37,12 @@ internal static class ConnectionProviderAdapter
         }
         catch (OperationCanceledException)
         {
-            openTask.ContinueWith(Discard, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+            openTask.ContinueWith(DisposeAbandonedConnection, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
             throw;
         }
     }
 
-    private static void Discard(Task<PeerConnection> abandonedOpenTask)
+    private static void DisposeAbandonedConnection(Task<PeerConnection> abandonedOpenTask)
     {
         if (abandonedOpenTask.Exception is null && !abandonedOpenTask.IsCanceled)
             abandonedOpenTask.Result.Dispose();

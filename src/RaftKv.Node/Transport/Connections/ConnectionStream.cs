@@ -18,7 +18,7 @@ internal abstract class ConnectionStream : Stream
     public string? FailureReason { get; protected set; }
 
     /// <summary>How long the reader has waited since bytes last arrived. Time in which this process was paused is not included.</summary>
-    public TimeSpan IdleTime => Volatile.Read(ref _idlePollCount) * PollTimeout;
+    public TimeSpan TimeSinceLastReceive => Volatile.Read(ref _idlePollCount) * PollTimeout;
 
     /// <summary>Called by the reader after each wait, whether bytes came or not.</summary>
     public Action? OnPollCompleted { get; set; }
@@ -89,7 +89,7 @@ internal abstract class ConnectionStream : Stream
     public override void SetLength(long value) => throw new NotSupportedException();
 
     /// <summary>Waits, for at most <see cref="PollTimeout"/>, until <see cref="TrySend"/> may accept bytes.</summary>
-    protected abstract void WaitToSend();
+    protected abstract void WaitUntilWritable();
 
     /// <summary>Waits for bytes for at most <see cref="PollTimeout"/>. Returns null on a timeout, and 0 if the peer has closed.</summary>
     protected abstract int? TryReceive(Span<byte> buffer, bool peeks);
@@ -100,7 +100,7 @@ internal abstract class ConnectionStream : Stream
         {
             int sentBytes = TrySend(bytes);
             if (sentBytes == 0)
-                WaitToSend();
+                WaitUntilWritable();
             bytes = bytes[sentBytes..];
         }
     }

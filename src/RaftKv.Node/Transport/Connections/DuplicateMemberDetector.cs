@@ -20,18 +20,18 @@ internal sealed class DuplicateMemberDetector(
     TcpTransportOptions options, PeerConnector connector, Func<NodeId, (EndPoint Address, long Run)?> findPeer)
 {
     /// <summary>Returns why a dialer is not the member that it claims to be, or null if it may be.</summary>
-    public HandshakeRefusal? Check(HandshakeRequest hello, string remote, CancellationToken stopping)
+    public HandshakeRefusal? RefuseIfDuplicate(HandshakeRequest hello, string remote, CancellationToken stopping)
     {
         bool needsCheck = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
         if (!needsCheck || hello.IdentityInfo is not { } claimedIdentity || findPeer(hello.From) is not ({ } address, var knownInstanceId)
             || knownInstanceId == claimedIdentity.ProcessInstanceId)
             return null;
-        bool hasOtherAddress = options.DiscoveryHandler is not null && hello.Address != MemberEndPoint.Format(address);
+        bool hasOtherAddress = options.DiscoveryHandler is not null && hello.AdvertisedAddress != MemberEndPoint.Format(address);
         if (knownInstanceId == 0 && !hasOtherAddress)
             return null;
         HandshakeRefusal? refusalIfUnconfirmed = hasOtherAddress
             ? new($"member {hello.From} is known at {address}, and this process does not respond there; it is accepted at another address once "
-                + "its own discovery (Peers) leads to this cluster", RefusalCode.NotAPeer)
+                + "its own discovery (Peers) leads to this cluster", HandshakeRefusalCode.NotAPeer)
             : null;
 
         // Use half the timeout, because the dialer is waiting for its own handshake meanwhile.
@@ -44,16 +44,16 @@ internal sealed class DuplicateMemberDetector(
             using PeerConnection? ownedConnection = connection;
             if (connection?.PeerIdentity is not { } existingIdentity)
                 return refusalIfUnconfirmed;
-            if (!IdentityConflictDetector.AreDuplicates(
+            if (!IdentityConflictDetector.ClaimSameMemberId(
                 (hello.From, existingIdentity.ProcessInstanceId), (hello.From, claimedIdentity.ProcessInstanceId)))
                 return null;
-            FrameBuffer frames = new(connection.Format);
+            OutgoingFrameBuffer frames = new(connection.Format);
             MemberIdentityInfo.AddFrame(frames, claimedIdentity);
             connection.Send(frames.WrittenMemory.Span);
 
             // Do not change the beginning of this text: release 4ad1ca47 matches on it.
             return new($"two processes say that they are member {hello.From}, one at {address} and one that connects from "
-                + $"{ConnectionLogger.HostOf(remote)}; {IdentityConflictDetector.DuplicateMemberAdvice}", RefusalCode.DuplicateMember);
+                + $"{ConnectionLogger.HostOf(remote)}; {IdentityConflictDetector.DuplicateMemberAdvice}", HandshakeRefusalCode.DuplicateMember);
         }
         catch (Exception e) when (e is IOException or SocketException or OperationCanceledException && !stopping.IsCancellationRequested)
         {
@@ -66,10 +66,11 @@ internal sealed class DuplicateMemberDetector(
     /// </summary>
     public void AwaitDuplicateReport(PeerConnection connection, HandshakeRequest hello)
     {
-        using ConnectionDeadline timeout = new ConnectionDeadline(
+        using ConnectionDeadlineTimer timeout = new ConnectionDeadlineTimer(
             options.Clock, connection, options.HandshakeTimeout, "the duplicate check timed out").Start();
-        FrameStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BytesMax, out FrameKind kind, out _);
-        if ((status, kind) == (FrameStatus.Done, FrameKind.IdentityUpdate))
-            options.IdentityTracker?.ReportDuplicate($"the other one connects to member {hello.From} from {ConnectionLogger.HostOf(hello.Address)}");
+        FrameReadStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BodyBytesMax, out FrameKind kind, out _);
+        if ((status, kind) == (FrameReadStatus.Done, FrameKind.IdentityUpdate))
+            options.IdentityTracker?.ReportDuplicateMemberId(
+                $"the other one connects to member {hello.From} from {ConnectionLogger.HostOf(hello.AdvertisedAddress)}");
     }
 }

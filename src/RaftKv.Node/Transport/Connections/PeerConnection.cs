@@ -27,7 +27,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     public WireFormat Format { get; set; }
 
     /// <summary>The log formats that the peer's build supports, once it has reported them.</summary>
-    public LogFormatRange? PeerFormats { get; set; }
+    public LogFormatRange? PeerLogFormats { get; set; }
 
     /// <summary>Whether the peer that opened it has <c>LeaseReads</c> on.</summary>
     public bool PeerHasLeaseReads { get; set; }
@@ -64,8 +64,8 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
 
     public bool HasTls => _tlsStream is { IsAuthenticated: true };
 
-    /// <inheritdoc cref="ConnectionStream.IdleTime"/>
-    public TimeSpan IdleTime => _rawStream.IdleTime;
+    /// <inheritdoc cref="ConnectionStream.TimeSinceLastReceive"/>
+    public TimeSpan TimeSinceLastReceive => _rawStream.TimeSinceLastReceive;
 
     /// <summary>Whether bytes that <see cref="TrySend"/> accepted are still buffered. <see cref="Send"/> sends them first.</summary>
     public bool HasUnsentBytes => _rawStream.HasUnsentBytes;
@@ -84,8 +84,8 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     /// <summary>Routes all further traffic through TLS. The caller performs the handshake. Call it before the connection is first used.</summary>
     public SslStream BeginTls() => _tlsStream = new SslStream(_rawStream, leaveInnerStreamOpen: false);
 
-    /// <summary>Sets a callback that <see cref="Receive"/> invokes whenever bytes arrive, and twice a second while none do.</summary>
-    public void SetReceiveCallback(Action callback) => _rawStream.OnPollCompleted = callback;
+    /// <summary>Sets a callback that <see cref="TryReceiveMoreBytes"/> invokes whenever bytes arrive, and twice a second while none do.</summary>
+    public void SetReceivePollCallback(Action callback) => _rawStream.OnPollCompleted = callback;
 
     /// <summary>
     /// Enables TCP keepalive, so that the kernel closes the connection if the other machine is unreachable. That does not detect a frozen process.
@@ -102,7 +102,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     }
 
     /// <summary>Waits for more bytes. Returns false if the peer has closed.</summary>
-    public bool Receive()
+    public bool TryReceiveMoreBytes()
     {
         int count;
         try
@@ -114,7 +114,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
             throw new IOException(reason, e);
         }
         ThrowIfClosed();
-        _receiveBuffer.Advance(count);
+        _receiveBuffer.AdvanceWritePosition(count);
         return count > 0;
     }
 

@@ -41,10 +41,10 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
         {
             _secretHandshake.PrecomputeKey(settings.UsesPreviousSecret);
             (PeerConnection? connection, HandshakeRefusal? refusal) = ConnectOnce(address, settings, token);
-            SetAwaitingResponse(settings, refusal?.Code is RefusalCode.NoResponse or RefusalCode.ProofWithheld);
-            if (refusal?.Code == RefusalCode.TlsRequired && _tlsHandshake.HasCredentials && !settings.UsesTls)
+            SetAwaitingResponse(settings, refusal?.Code is HandshakeRefusalCode.NoResponse or HandshakeRefusalCode.ProofWithheld);
+            if (refusal?.Code == HandshakeRefusalCode.TlsRequired && _tlsHandshake.HasCredentials && !settings.UsesTls)
                 settings = settings with { UsesTls = true };
-            else if (refusal?.Code == RefusalCode.WrongSecret && _secretHandshake.HasPreviousSecret && !settings.UsesPreviousSecret)
+            else if (refusal?.Code == HandshakeRefusalCode.WrongSecret && _secretHandshake.HasPreviousSecret && !settings.UsesPreviousSecret)
                 settings = settings with { UsesPreviousSecret = true };
             else
                 return (connection, refusal);
@@ -61,7 +61,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
         {
             (PeerConnection? connection, HandshakeRefusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, linkedCancellation.Token);
             connection?.Dispose();
-            return connection is not null || refusal!.IsRemote;
+            return connection is not null || refusal!.WasSentByPeer;
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
@@ -87,7 +87,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
             using CancellationTokenRegistration cancelRegistration = linkedCancellation.Token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             HandshakeRefusal? handshakeRefusal = NegotiateTls(connection, dialedAddress, settings)
-                ?? _secretHandshake.Connect(connection, settings.Purpose, settings.UsesPreviousSecret)
+                ?? _secretHandshake.AuthenticateAsDialer(connection, settings.Purpose, settings.UsesPreviousSecret)
                 ?? ExchangeHello(connection, settings.Peer, settings.Purpose, settings.ClaimedAddress);
             if (handshakeRefusal is not null)
             {
@@ -112,7 +112,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
             token.ThrowIfCancellationRequested();
             string reason = connection?.CloseReason ?? (e is OperationCanceledException ? TimeoutReason : e.GetBaseException().Message);
             bool hasTimedOut = isAccepted && timeout.IsCancellationRequested;
-            return (null, new HandshakeRefusal(reason, hasTimedOut ? RefusalCode.NoResponse : RefusalCode.Other)
+            return (null, new HandshakeRefusal(reason, hasTimedOut ? HandshakeRefusalCode.NoResponse : HandshakeRefusalCode.Other)
             {
                 IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
             });
@@ -124,7 +124,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
     private void SetAwaitingResponse(HandshakeSettings settings, bool isAwaiting)
     {
         if (settings.Purpose == ConnectionPurpose.Messages)
-            options.IdentityTracker?.SetAwaitingResponse(settings.Peer, isAwaiting);
+            options.IdentityTracker?.SetHandshakePending(settings.Peer, isAwaiting);
     }
 
     private (PeerConnection Connection, EndPoint Dialed) Dial(EndPoint address, Action onAccepted, CancellationToken token)
@@ -133,13 +133,13 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
             return (ConnectionProviderAdapter.Dial(provider, address, onAccepted, token), address);
         EndPoint[] addresses = [address, .. options.GetAlternativeAddresses?.Invoke(address) ?? []];
         (Socket socket, EndPoint dialedAddress) = _dialer.Dial([.. addresses.Distinct()], token);
-        return (PeerConnection.FromSocket(socket, options.Port), dialedAddress);
+        return (PeerConnection.FromSocket(socket, options.ListenPort), dialedAddress);
     }
 
     private HandshakeRefusal? NegotiateTls(PeerConnection connection, EndPoint dialedAddress, HandshakeSettings settings)
     {
         if (!(settings.UsesTls || _tlsHandshake.IsTlsRequiredFor(dialedAddress))
-            || _tlsHandshake.Connect(connection, settings.Peer, dialedAddress) is not { } handshakeRefusal)
+            || _tlsHandshake.SecureOutbound(connection, settings.Peer, dialedAddress) is not { } handshakeRefusal)
             return null;
         if (connection.HasTls)
             HandshakeRefusal.Send(connection, _handshakeFormat, handshakeRefusal.Text);
@@ -149,37 +149,38 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
     // Returns null if the peer accepted the hello.
     private HandshakeRefusal? ExchangeHello(PeerConnection connection, NodeId peer, ConnectionPurpose purpose, string? claimedAddress)
     {
-        FrameBuffer helloFrame = new(_handshakeFormat);
-        helloFrame.Add(FrameKind.Hello, new HandshakeRequest
+        OutgoingFrameBuffer helloFrame = new(_handshakeFormat);
+        helloFrame.AddFrame(FrameKind.Hello, new HandshakeRequest
         {
             ClusterId = options.ClusterId,
             From = options.Self,
             To = peer,
             Purpose = purpose,
             FeatureFlags = (byte)(options.FeatureFlags | (options.UsesLeaseReads ? WireFormat.LeaseReadsFlag : 0)),
-            Address = claimedAddress ?? getOwnAddress(),
-            Formats = options.Formats,
-            IdentityInfo = options.IdentityTracker?.IdentityInfoFor(peer),
+            AdvertisedAddress = claimedAddress ?? getOwnAddress(),
+            SupportedLogFormats = options.Formats,
+            IdentityInfo = options.IdentityTracker?.GetOwnIdentityToSend(peer),
         }.Encode());
         connection.Send(helloFrame.WrittenMemory.Span);
-        FrameStatus status = FrameReader.Read(connection, _handshakeFormat, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
+        FrameReadStatus status = FrameReader.Read(connection, _handshakeFormat, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
         switch (status, kind)
         {
-            case (FrameStatus.Done, FrameKind.Refusal):
+            case (FrameReadStatus.Done, FrameKind.Refusal):
                 HandshakeRefusal refusal = HandshakeRefusal.Receive(connection, _handshakeFormat, body, options.Self, peer);
-                if (refusal.Code == RefusalCode.DuplicateMember)
-                    options.IdentityTracker?.ReportDuplicate($"member {peer} at {connection.RemoteAddress} is connected to the other one");
-                options.IdentityTracker?.RecordHandshakeResponse(peer, identityInfo: null, hasCluster: refusal.Code == RefusalCode.HasCluster);
+                if (refusal.Code == HandshakeRefusalCode.DuplicateMember)
+                    options.IdentityTracker?.ReportDuplicateMemberId($"member {peer} at {connection.RemoteAddress} is connected to the other one");
+                options.IdentityTracker?.RecordHandshakeResponse(
+                    peer, identityInfo: null, hasCluster: refusal.Code == HandshakeRefusalCode.HasCluster);
                 return refusal;
-            case (FrameStatus.Done, FrameKind.Welcome) when HandshakeResponse.Decode(body) is { } handshakeResponse:
-                connection.Format = _handshakeFormat with { Version = handshakeResponse.Version, FeatureFlags = handshakeResponse.FeatureFlags };
-                connection.PeerFormats = handshakeResponse.Formats;
+            case (FrameReadStatus.Done, FrameKind.Welcome) when HandshakeResponse.Decode(body) is { } handshakeResponse:
+                connection.Format = _handshakeFormat with { Version = handshakeResponse.WireVersion, FeatureFlags = handshakeResponse.FeatureFlags };
+                connection.PeerLogFormats = handshakeResponse.SupportedLogFormats;
                 connection.PeerIdentity = handshakeResponse.IdentityInfo;
                 options.IdentityTracker?.RecordHandshakeResponse(peer, handshakeResponse.IdentityInfo, hasCluster: false);
                 return peer == NodeId.None
                     ? null
                     : HandshakeRefusal.Of(options.IdentityTracker?.FindClusterMismatch(peer, handshakeResponse.IdentityInfo));
-            case (FrameStatus.Done, _):
+            case (FrameReadStatus.Done, _):
                 return new HandshakeRefusal("it sent an unexpected response to the handshake");
             default:
                 return HandshakeRefusal.Of(status);

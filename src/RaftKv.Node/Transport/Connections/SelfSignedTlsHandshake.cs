@@ -21,7 +21,7 @@ internal static class SelfSignedTlsHandshake
     public static void WarmUp() => _ = _certificate.Value;
 
     /// <exception cref="AuthenticationException">The handshake failed.</exception>
-    public static void Accept(PeerConnection connection, SslProtocols protocols)
+    public static void AuthenticateAsServer(PeerConnection connection, SslProtocols protocols)
     {
         SslStreamCertificateContext context = _certificate.Value;
         connection.BeginTls().AuthenticateAsServer(new SslServerAuthenticationOptions
@@ -35,7 +35,7 @@ internal static class SelfSignedTlsHandshake
     }
 
     /// <exception cref="AuthenticationException">The handshake failed.</exception>
-    public static void Connect(PeerConnection connection, SslProtocols protocols)
+    public static void AuthenticateAsClient(PeerConnection connection, SslProtocols protocols)
     {
         SslStream tls = connection.BeginTls();
         tls.AuthenticateAsClient(new SslClientAuthenticationOptions

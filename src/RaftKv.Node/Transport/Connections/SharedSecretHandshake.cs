@@ -16,82 +16,88 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
     private const string WrongSecretText = "it has another shared secret";
     private const int NonceOrProofBytes = 32;
 
-    private static readonly HandshakeRefusal ProofMissing = new("it did not show that it knows the shared secret", RefusalCode.SecretMissing);
-    private static readonly HandshakeRefusal SecretNotRequested = new("it does not ask for the shared secret", RefusalCode.SecretMissing);
+    private static readonly HandshakeRefusal ProofMissingRefusal = new(
+        "it did not show that it knows the shared secret", HandshakeRefusalCode.SecretMissing);
+    private static readonly HandshakeRefusal SecretNotRequestedRefusal = new(
+        "it does not ask for the shared secret", HandshakeRefusalCode.SecretMissing);
 
-    private static readonly HandshakeRefusal LegacyProofWithheld = new(
+    private static readonly HandshakeRefusal LegacyProofWithheldRefusal = new(
         "it claims to run an earlier release, and gets that release's weaker proof of the shared secret only after such a member has connected to "
-        + "this one", RefusalCode.ProofWithheld);
+        + "this one", HandshakeRefusalCode.ProofWithheld);
 
     // The current secret comes first.
-    private readonly SharedSecretKeys[] _keys = options.SharedSecret is null
+    private readonly SharedSecretKeys[] _currentAndPreviousKeys = options.SharedSecret is null
         ? []
         : [.. new[] { options.SharedSecret, options.PreviousSharedSecret }.OfType<string>().Select(static secret => new SharedSecretKeys(secret))];
 
-    public bool HasPreviousSecret => _keys.Length > 1;
+    public bool HasPreviousSecret => _currentAndPreviousKeys.Length > 1;
 
     private static ReadOnlySpan<byte> Magic => "RKS1"u8;
 
     private static ReadOnlySpan<byte> Pbkdf2Marker => "pbkdf2v1"u8;
 
-    private static ReadOnlySpan<byte> DialerLabel => "raftkv connects"u8;
+    private static ReadOnlySpan<byte> DialerProofLabel => "raftkv connects"u8;
 
-    private static ReadOnlySpan<byte> AcceptorLabel => "raftkv accepts"u8;
+    private static ReadOnlySpan<byte> AcceptorProofLabel => "raftkv accepts"u8;
 
     /// <summary>Derives the key ahead of time, so that this does not count against a connection's deadline.</summary>
-    public void PrecomputeKey(bool usePreviousSecret) => _ = _keys.ElementAtOrDefault(usePreviousSecret ? 1 : 0)?.DerivedKey;
+    public void PrecomputeKey(bool usePreviousSecret) => _ = _currentAndPreviousKeys.ElementAtOrDefault(usePreviousSecret ? 1 : 0)?.DerivedKey;
 
     /// <summary>Runs the acceptor's side. Returns the reason to reject the dialer, or null.</summary>
-    public HandshakeRefusal? Accept(PeerConnection connection)
+    public HandshakeRefusal? AuthenticateAsAcceptor(PeerConnection connection)
     {
-        if (_keys.Length == 0)
+        if (_currentAndPreviousKeys.Length == 0)
             return null;
         if (!TryReadNonceOrProof(connection, out byte[] peerNonce))
-            return ReadRefusal(connection, ProofMissing, shouldWait: false);
+            return ReadRefusal(connection, ProofMissingRefusal, shouldWait: false);
         byte[] localNonce = CreateNonce();
         Send(connection, localNonce);
         byte[] transcript = [.. peerNonce, .. localNonce, .. connection.ChannelBinding];
         bool usesPbkdf2 = peerNonce.AsSpan().EndsWith(Pbkdf2Marker);
-        IEnumerable<byte[]> keys = _keys.SelectMany(key => usesPbkdf2 ? [key.DerivedKey] : SecretLineEndingVariants.Of(key.RawKey));
+        IEnumerable<byte[]> keys = _currentAndPreviousKeys.SelectMany(key => usesPbkdf2 ? [key.DerivedKey] : SecretLineEndingVariants.Of(key.RawKey));
         if (!TryReadNonceOrProof(connection, out byte[] proof))
-            return ProofMissing;
-        if (keys.FirstOrDefault(key => VerifyProof(proof, key, DialerLabel, transcript)) is not { } matchedKey)
-            return new HandshakeRefusal(WrongSecretText, RefusalCode.WrongSecret);
+            return ProofMissingRefusal;
+        if (keys.FirstOrDefault(key => VerifyProof(proof, key, DialerProofLabel, transcript)) is not { } matchedKey)
+            return new HandshakeRefusal(WrongSecretText, HandshakeRefusalCode.WrongSecret);
         connection.UsedLegacySecretProof = !usesPbkdf2;
-        Send(connection, ComputeProof(matchedKey, AcceptorLabel, transcript));
+        Send(connection, ComputeProof(matchedKey, AcceptorProofLabel, transcript));
         return null;
     }
 
     /// <summary>Runs the dialer's side. Returns why it failed, or null.</summary>
-    public HandshakeRefusal? Connect(PeerConnection connection, ConnectionPurpose purpose, bool usePreviousSecret)
+    public HandshakeRefusal? AuthenticateAsDialer(PeerConnection connection, ConnectionPurpose purpose, bool usePreviousSecret)
     {
-        if (_keys.Length == 0)
+        if (_currentAndPreviousKeys.Length == 0)
             return null;
         byte[] localNonce = CreateNonce();
         Send(connection, localNonce);
         if (!TryReadNonceOrProof(connection, out byte[] peerNonce))
-            return ReadRefusal(connection, SecretNotRequested, shouldWait: true);
+            return ReadRefusal(connection, SecretNotRequestedRefusal, shouldWait: true);
         bool usesPbkdf2 = peerNonce.AsSpan().EndsWith(Pbkdf2Marker);
-        if (!usesPbkdf2 && !options.LegacyAuthentication.IsAllowed(purpose))
-            return LegacyProofWithheld;
-        byte[] key = usesPbkdf2 ? _keys[usePreviousSecret ? 1 : 0].DerivedKey : _keys[usePreviousSecret ? 1 : 0].RawKey;
+        if (!usesPbkdf2 && !options.LegacyAuthentication.MaySendLegacyProof(purpose))
+            return LegacyProofWithheldRefusal;
+        byte[] key = usesPbkdf2
+            ? _currentAndPreviousKeys[usePreviousSecret ? 1 : 0].DerivedKey
+            : _currentAndPreviousKeys[usePreviousSecret ? 1 : 0].RawKey;
         byte[] transcript = [.. localNonce, .. peerNonce, .. connection.ChannelBinding];
-        Send(connection, ComputeProof(key, DialerLabel, transcript));
+        Send(connection, ComputeProof(key, DialerProofLabel, transcript));
         if (!TryReadNonceOrProof(connection, out byte[] proof))
-            return ReadRefusal(connection, ProofMissing, shouldWait: true);
+            return ReadRefusal(connection, ProofMissingRefusal, shouldWait: true);
         connection.UsedLegacySecretProof = !usesPbkdf2;
-        return VerifyProof(proof, key, AcceptorLabel, transcript) ? null : new HandshakeRefusal(WrongSecretText, RefusalCode.WrongSecret);
+        return VerifyProof(proof, key, AcceptorProofLabel, transcript)
+            ? null
+            : new HandshakeRefusal(WrongSecretText, HandshakeRefusalCode.WrongSecret);
     }
 
     private static byte[] CreateNonce() => [.. RandomNumberGenerator.GetBytes(NonceOrProofBytes - Pbkdf2Marker.Length), .. Pbkdf2Marker];
 
     private HandshakeRefusal ReadRefusal(PeerConnection connection, HandshakeRefusal fallback, bool shouldWait)
     {
-        if (!shouldWait && connection.ReceiveBuffer.UnreadBytes.Length < Frame.HeaderBytes)
+        if (!shouldWait && connection.ReceiveBuffer.UnreadBytes.Length < PeerFrameCodec.HeaderBytes)
             return fallback;
         WireFormat handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
-        FrameStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
-        return status != FrameStatus.Done || kind != FrameKind.Refusal ? fallback
+        FrameReadStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
+        return status != FrameReadStatus.Done || kind != FrameKind.Refusal ? fallback
             : shouldWait ? HandshakeRefusal.Receive(connection, handshakeFormat, body, options.Self, NodeId.None)
             : new HandshakeRefusal(HandshakeRefusal.DecodeText(body));
     }
@@ -114,7 +120,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
                 connection.ReceiveBuffer.Consume(Magic.Length + NonceOrProofBytes);
                 return true;
             }
-            if (!connection.Receive())
+            if (!connection.TryReceiveMoreBytes())
                 return false;
         }
     }

@@ -15,7 +15,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     private const int CachedHostNamesMax = 256;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.05);
-    private static readonly TimeSpan AttemptDelay = TimeSpan.FromSeconds(0.25);
+    private static readonly TimeSpan NextAttemptDelay = TimeSpan.FromSeconds(0.25);
     private static readonly TimeSpan DnsRefreshInterval = TimeSpan.FromSeconds(1);
 
     // The last address reached for each name, so that members can reconnect during a DNS outage.
@@ -26,7 +26,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     {
     }
 
-    private static TimeProvider Clock => ThreadTimeProvider.Instance;
+    private static TimeProvider Clock => TimerThreadTimeProvider.Instance;
 
     /// <summary>Connects to the first address that responds, and returns which of the given addresses it was.</summary>
     /// <exception cref="SocketException">All addresses refused the connection, or there is none.</exception>
@@ -34,7 +34,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     public (Socket Socket, EndPoint Address) Dial(EndPoint[] addresses, CancellationToken token)
     {
         using ParallelConnectAttempts attempts = new();
-        Dictionary<EndPoint, Task<IPEndPoint[]>> dnsLookupTasks = addresses.ToDictionary(address => address, LookUp);
+        Dictionary<EndPoint, Task<IPEndPoint[]>> dnsLookupTasks = addresses.ToDictionary(address => address, StartDnsLookup);
         for (long lastRefreshAt = Clock.GetTimestamp(); ; token.ThrowIfCancellationRequested())
         {
             if (attempts.AreExhausted)
@@ -59,18 +59,19 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
                 if (dnsLookupTasks.ContainsKey(address))
                     attempts.Add(address, CachedEndPoints(address));
                 else
-                    dnsLookupTasks.Add(address, LookUp(address));
+                    dnsLookupTasks.Add(address, StartDnsLookup(address));
             }
         }
     }
 
     // A DNS lookup cannot be cancelled, so a slow one is abandoned on its own thread.
-    private Task<IPEndPoint[]> LookUp(EndPoint address)
+    private Task<IPEndPoint[]> StartDnsLookup(EndPoint address)
     {
         if (address is not DnsEndPoint name)
             return Task.FromResult<IPEndPoint[]>([(IPEndPoint)address]);
         Task<IPEndPoint[]> dnsLookupTask =
-            DedicatedThread.RunAsync("RaftKv name", () => Array.ConvertAll(resolve(name), found => new IPEndPoint(found, name.Port)));
+            DedicatedThreadContext.RunOnNewThreadAsync(
+                "RaftKv name", () => Array.ConvertAll(resolve(name), found => new IPEndPoint(found, name.Port)));
         dnsLookupTask.ContinueWith(
             static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         return dnsLookupTask;
@@ -124,9 +125,9 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
         // Starts the next attempt if it is due, and waits briefly. The caller owns a returned socket.
         public (Socket, DialTarget)? Poll()
         {
-            while ((_connectingSockets.Count == 0 || Clock.GetElapsedTime(_lastAttemptStartedAt) >= AttemptDelay)
+            while ((_connectingSockets.Count == 0 || Clock.GetElapsedTime(_lastAttemptStartedAt) >= NextAttemptDelay)
                 && _waitingTargets.TryDequeue(out DialTarget? nextTarget))
-                Begin(nextTarget);
+                BeginConnect(nextTarget);
             if (_connectingSockets.Count == 0)
                 return null;
             (List<Socket> writableSockets, List<Socket> failedSockets) = ([.. _connectingSockets.Keys], [.. _connectingSockets.Keys]);
@@ -149,7 +150,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
                 socket.Dispose();
         }
 
-        private void Begin(DialTarget target)
+        private void BeginConnect(DialTarget target)
         {
             Socket? socket = null;
             try

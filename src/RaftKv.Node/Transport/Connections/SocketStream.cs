@@ -5,8 +5,8 @@ namespace RaftKv.Node.Transport;
 /// <summary>A connection over a socket. It is used synchronously, because asynchronous sockets depend on the thread pool.</summary>
 internal sealed class SocketStream : ConnectionStream
 {
-    private const int LingerWaitsMax = 2;
-    private const int LingerReadsMax = 64;
+    private const int CloseDrainWaitsMax = 2;
+    private const int CloseDrainReadsMax = 64;
 
     private readonly Socket _socket;
 
@@ -23,7 +23,7 @@ internal sealed class SocketStream : ConnectionStream
         return error == SocketError.Success ? sentBytes : error == SocketError.WouldBlock ? 0 : throw new SocketException((int)error);
     }
 
-    public override void EnableTcpKeepalive(TimeSpan idleTimeout) => TcpKeepalive.Enable(_socket, idleTimeout);
+    public override void EnableTcpKeepalive(TimeSpan idleTimeout) => TcpKeepaliveConfigurator.Enable(_socket, idleTimeout);
 
     // Drains the socket first. Closing it with unread bytes sends a reset, and a peer on Windows then discards its own unread data (RFC 9112, 9.6).
     public override void LingerBeforeClose()
@@ -32,7 +32,7 @@ internal sealed class SocketStream : ConnectionStream
         try
         {
             _socket.Shutdown(SocketShutdown.Send);
-            for ((int waitCount, int readCount) = (0, 0); waitCount < LingerWaitsMax && readCount < LingerReadsMax; readCount++)
+            for ((int waitCount, int readCount) = (0, 0); waitCount < CloseDrainWaitsMax && readCount < CloseDrainReadsMax; readCount++)
             {
                 int? count = TryReceive(discardBuffer, peeks: false);
                 if (count == 0)
@@ -48,7 +48,7 @@ internal sealed class SocketStream : ConnectionStream
 
     public override void Abort() => _socket.Dispose();
 
-    protected override void WaitToSend() => _socket.Poll(PollTimeout, SelectMode.SelectWrite);
+    protected override void WaitUntilWritable() => _socket.Poll(PollTimeout, SelectMode.SelectWrite);
 
     protected override int? TryReceive(Span<byte> buffer, bool peeks)
     {

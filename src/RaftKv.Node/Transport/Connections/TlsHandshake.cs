@@ -30,7 +30,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     public bool IsTlsRequiredFor(EndPoint address) => options.Certificates?.RequiresTlsTo(address) ?? options.RequiresSelfSignedTls;
 
     /// <summary>Secures an accepted connection if it begins with a TLS handshake. Returns the reason to reject it, or null.</summary>
-    public HandshakeRefusal? Accept(PeerConnection connection, EndPoint listener)
+    public HandshakeRefusal? SecureInbound(PeerConnection connection, EndPoint listener)
     {
         if (!HasCredentials)
             return null;
@@ -39,11 +39,11 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         {
             bool isTlsRequired = options.Certificates?.RequiresTlsAt(listener) ?? options.RequiresSelfSignedTls;
             return !isTlsRequired ? null
-                : firstByte is null ? HandshakeRefusal.Of(FrameStatus.NeedMore)
-                : new HandshakeRefusal("it does not speak TLS", RefusalCode.TlsRequired);
+                : firstByte is null ? HandshakeRefusal.Of(FrameReadStatus.NeedMore)
+                : new HandshakeRefusal("it does not speak TLS", HandshakeRefusalCode.TlsRequired);
         }
         if (options.Certificates is not { } source)
-            return TryHandshake(() => SelfSignedTlsHandshake.Accept(connection, _protocols));
+            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsServer(connection, _protocols));
         if (TryLoadCertificates(source.Current, out string? certificateError) is not var (context, policy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
         CertificateValidator validator = new(source, connection.RemoteAddress, wasDialed: false);
@@ -51,7 +51,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         {
             ServerCertificateContext = context,
             ClientCertificateRequired = true,
-            EnabledSslProtocols = Protocols(source.Policy),
+            EnabledSslProtocols = ProtocolsOrDefault(source.Policy),
             CipherSuitesPolicy = source.Policy.CipherSuites,
             AllowRenegotiation = false,
             CertificateChainPolicy = policy,
@@ -62,17 +62,17 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     }
 
     /// <summary>Secures an outgoing connection to a given member, or to any member. Returns why that failed, or null.</summary>
-    public HandshakeRefusal? Connect(PeerConnection connection, NodeId peer, EndPoint address)
+    public HandshakeRefusal? SecureOutbound(PeerConnection connection, NodeId peer, EndPoint address)
     {
         if (options.Certificates is not { } source)
-            return TryHandshake(() => SelfSignedTlsHandshake.Connect(connection, _protocols));
+            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsClient(connection, _protocols));
         if (TryLoadCertificates(source.CurrentForDialing, out string? certificateError) is not var (context, policy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
         CertificateValidator validator = new(source, address, wasDialed: true);
         SslClientAuthenticationOptions tlsOptions = new()
         {
             ClientCertificateContext = context,
-            EnabledSslProtocols = Protocols(source.Policy),
+            EnabledSslProtocols = ProtocolsOrDefault(source.Policy),
             CipherSuitesPolicy = source.Policy.CipherSuites,
             AllowRenegotiation = false,
             CertificateChainPolicy = policy,
@@ -103,7 +103,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         return $"its certificate names {certificateUrisText}, not {TransportCertificates.UriOf(clusterId, member)}";
     }
 
-    private static SslProtocols Protocols(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
+    private static SslProtocols ProtocolsOrDefault(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
 
     private HandshakeRefusal? Authenticate(
         PeerConnection connection, CertificateValidator validator, bool acceptsMissingMemberUri, Action<SslStream> authenticate)
@@ -115,9 +115,9 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         List<string> certificateUris = ReadSubjectAltUris(stream.RemoteCertificate);
         connection.PeerCertificateUris = certificateUris.Count == 0 && acceptsMissingMemberUri ? null : certificateUris;
         connection.PeerCertificateSubject = stream.RemoteCertificate?.Subject;
-        CertificateMonitor.VerifiedChain verifiedChain = validator.VerifiedChain!;
-        connection.OnDisposed = () => options.CertificateMonitor.Remove(verifiedChain);
-        options.CertificateMonitor.Add(verifiedChain, connection.Close);
+        ConnectionTrustMonitor.VerifiedCertificateChain verifiedChain = validator.VerifiedChain!;
+        connection.OnDisposed = () => options.ConnectionTrustMonitor.StopMonitoring(verifiedChain);
+        options.ConnectionTrustMonitor.StartMonitoring(verifiedChain, connection.Close);
         return null;
     }
 
@@ -130,7 +130,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         }
         catch (AuthenticationException e)
         {
-            return new HandshakeRefusal($"the TLS handshake failed: {e.InnerException?.Message ?? e.Message}", RefusalCode.TlsFailed);
+            return new HandshakeRefusal($"the TLS handshake failed: {e.InnerException?.Message ?? e.Message}", HandshakeRefusalCode.TlsFailed);
         }
     }
 
@@ -187,14 +187,14 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     {
         public string? RejectionReason { get; private set; } = "its certificate was not verified";
 
-        public CertificateMonitor.VerifiedChain? VerifiedChain { get; private set; }
+        public ConnectionTrustMonitor.VerifiedCertificateChain? VerifiedChain { get; private set; }
 
         public bool Validate(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {
             RejectionReason = CertificateUtilities.FindTrustError(certificate, chain, source.TrustsAnybody ? SslPolicyErrors.None : errors)
                 ?? source.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
             if (RejectionReason is null)
-                VerifiedChain = new CertificateMonitor.VerifiedChain(chain!, wasDialed, needsAnchor: !source.TrustsAnybody);
+                VerifiedChain = new ConnectionTrustMonitor.VerifiedCertificateChain(chain!, wasDialed, needsAnchor: !source.TrustsAnybody);
             // On Linux, rejecting here would close the connection without a reason. So let the handshake finish, and then send only the reason.
             return true;
         }

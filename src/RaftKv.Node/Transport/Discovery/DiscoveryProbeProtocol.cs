@@ -12,7 +12,7 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
 
     /// <summary>Probes an address. Does not throw for network or peer failures.</summary>
     /// <returns>The peer's report and this node's address on that connection, or null and the reason for the failure.</returns>
-    public (PeerReport? Response, string Text) Probe(EndPoint address, PeerReport request, CancellationToken token)
+    public (PeerDiscoveryReport? Response, string Text) Probe(EndPoint address, PeerDiscoveryReport request, CancellationToken token)
     {
         try
         {
@@ -23,7 +23,7 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             string localAddress = Send(connection, request);
-            (PeerReport? response, string failure) = Read(connection);
+            (PeerDiscoveryReport? response, string failure) = Read(connection);
             return (response, response is null ? failure : localAddress);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException or OperationCanceledException)
@@ -33,39 +33,43 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
     }
 
     /// <summary>Responds to a probe. Returns why the connection was closed, or an empty string if it ended normally.</summary>
-    public string Serve(PeerConnection connection)
+    public string ServeProbe(PeerConnection connection)
     {
-        (PeerReport? request, string failure) = Read(connection);
+        (PeerDiscoveryReport? request, string failure) = Read(connection);
         if (request is null)
             return failure;
-        if (options.DiscoveryHandler!.RespondToProbe(request, OwnAddress(connection)) is { } response)
+        if (options.DiscoveryHandler!.RespondToProbe(request, GetAdvertisedAddress(connection)) is { } response)
             Send(connection, response);
         return "";
     }
 
-    private string Send(PeerConnection connection, PeerReport report)
+    private string Send(PeerConnection connection, PeerDiscoveryReport report)
     {
-        string localAddress = OwnAddress(connection);
-        FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.PeerReport, PeerReportCodec.Encode(report with { Address = report.Address.Length > 0 ? report.Address : localAddress }));
+        string localAddress = GetAdvertisedAddress(connection);
+        OutgoingFrameBuffer frames = new(connection.Format);
+        frames.AddFrame(FrameKind.PeerReport, PeerDiscoveryReportCodec.Encode(
+            report with { AdvertisedAddress = report.AdvertisedAddress.Length > 0 ? report.AdvertisedAddress : localAddress }));
         connection.Send(frames.WrittenMemory.Span);
         return localAddress;
     }
 
-    private (PeerReport? Report, string Failure) Read(PeerConnection connection)
+    private (PeerDiscoveryReport? Report, string Failure) Read(PeerConnection connection)
     {
-        using ConnectionDeadline timeout = new ConnectionDeadline(options.Clock, connection, options.HandshakeTimeout, TimeoutReason).Start();
-        FrameStatus status = FrameReader.Read(connection, connection.Format, PeerReportCodec.BytesMax, out FrameKind kind, out byte[] body);
+        using ConnectionDeadlineTimer timeout = new ConnectionDeadlineTimer(
+            options.Clock, connection, options.HandshakeTimeout, TimeoutReason).Start();
+        FrameReadStatus status = FrameReader.Read(
+            connection, connection.Format, PeerDiscoveryReportCodec.ReportBytesMax, out FrameKind kind, out byte[] body);
         return (status, kind) switch
         {
-            (FrameStatus.Done, FrameKind.PeerReport) when PeerReportCodec.Decode(body) is { Address.Length: > 0 } report => (report, ""),
-            (FrameStatus.Done, FrameKind.Refusal) => (null, HandshakeRefusal.DecodeText(body)),
-            (FrameStatus.Done, _) => (null, FrameReader.Describe(FrameStatus.Malformed)),
+            (FrameReadStatus.Done, FrameKind.PeerReport) when PeerDiscoveryReportCodec.Decode(body) is { AdvertisedAddress.Length: > 0 } report =>
+                (report, ""),
+            (FrameReadStatus.Done, FrameKind.Refusal) => (null, HandshakeRefusal.DecodeText(body)),
+            (FrameReadStatus.Done, _) => (null, FrameReader.Describe(FrameReadStatus.Malformed)),
             _ => (null, FrameReader.Describe(status)),
         };
     }
 
-    private string OwnAddress(PeerConnection connection) => options.Address.Length > 0 ? options.Address
+    private string GetAdvertisedAddress(PeerConnection connection) => options.AdvertisedAddress.Length > 0 ? options.AdvertisedAddress
         : connection.LocalAddress is { } localAddress && MemberEndPoint.IsValid(localAddress) ? MemberEndPoint.Format(localAddress)
         : throw new IOException("this replica does not know its own address: set Address, or OwnAddress on its connection provider");
 }

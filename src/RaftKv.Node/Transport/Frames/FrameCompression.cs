@@ -11,7 +11,7 @@ internal static class FrameCompression
     /// <summary>Marks a frame whose body is compressed.</summary>
     public const FrameKind CompressedFlag = (FrameKind)0x80;
 
-    private const int PrefixBytes = sizeof(uint);
+    private const int LengthPrefixBytes = sizeof(uint);
 
     // LZ4's maximum expansion: one byte of a match length encodes 255 bytes.
     private const int ExpansionRatioMax = 255;
@@ -22,14 +22,14 @@ internal static class FrameCompression
     /// <returns>The length of the compressed body.</returns>
     public static int Compress(ReadOnlySpan<byte> body, Span<byte> destination)
     {
-        int maxLength = body.Length - body.Length / 8 - PrefixBytes;
+        int maxLength = body.Length - body.Length / 8 - LengthPrefixBytes;
         if (maxLength <= 0)
             return 0;
-        int length = Lz4BlockCodec.Instance.Compress(body, destination.Slice(PrefixBytes, maxLength));
+        int length = Lz4BlockCodec.Instance.Compress(body, destination.Slice(LengthPrefixBytes, maxLength));
         if (length == 0)
             return 0;
         BinaryPrimitives.WriteUInt32LittleEndian(destination, (uint)body.Length);
-        return PrefixBytes + length;
+        return LengthPrefixBytes + length;
     }
 
     /// <summary>Decompresses a body. Returns false if it is malformed or too long.</summary>
@@ -40,7 +40,7 @@ internal static class FrameCompression
     public static bool TryDecompress(ReadOnlySpan<byte> compressed, int bodyBytesMax, ref byte[] buffer, out int length)
     {
         length = 0;
-        if (compressed.Length < PrefixBytes)
+        if (compressed.Length < LengthPrefixBytes)
             return false;
         uint declaredLength = BinaryPrimitives.ReadUInt32LittleEndian(compressed);
         // A peer must not be able to make this side allocate more than its data can expand to.
@@ -49,6 +49,6 @@ internal static class FrameCompression
         length = (int)declaredLength;
         if (buffer.Length < length)
             buffer = new byte[length];
-        return Lz4BlockCodec.Instance.TryDecompress(compressed[PrefixBytes..], buffer.AsSpan(0, length));
+        return Lz4BlockCodec.Instance.TryDecompress(compressed[LengthPrefixBytes..], buffer.AsSpan(0, length));
     }
 }

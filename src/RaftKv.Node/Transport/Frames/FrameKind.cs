@@ -63,6 +63,6 @@ internal enum FrameKind : byte
     /// <summary>A message between an operator and the layer above a node. The node first sends an empty one to admit the operator.</summary>
     OperatorMessage = 25,
 
-    /// <summary>Follows the <see cref="Refusal"/> of a handshake. Its body is one byte, a <see cref="Transport.RefusalCode"/>.</summary>
+    /// <summary>Follows the <see cref="Refusal"/> of a handshake. Its body is one byte, a <see cref="Transport.HandshakeRefusalCode"/>.</summary>
     RefusalCode = 26,
 }

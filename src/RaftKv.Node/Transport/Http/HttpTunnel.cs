@@ -10,17 +10,17 @@ namespace RaftKv;
 internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
 {
     /// <summary>The URL path for connections between members.</summary>
-    public const string Path = "/raftkv-peer";
+    public const string UrlPath = "/raftkv-peer";
 
     /// <summary>The protocol name in the upgrade request.</summary>
-    public const string Protocol = "raftkv";
+    public const string UpgradeProtocolName = "raftkv";
 
     /// <summary>The header that names the cluster, for applications with several stores.</summary>
     public const string ClusterHeader = "RaftKv-Cluster";
 
     private readonly CancellationTokenSource _closeCancellation = new();
     private readonly Lock _lock = new();
-    private int _activeCallCount;
+    private int _activeIoOperationCount;
     private bool _isClosed;
 
     public override bool CanRead => true;
@@ -35,7 +35,7 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        using CallScope call = BeginCall(cancellationToken);
+        using IoOperationScope call = BeginIoOperation(cancellationToken);
         try
         {
             return await inner.ReadAsync(buffer, _closeCancellation.Token).ConfigureAwait(false);
@@ -49,13 +49,13 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        using CallScope call = BeginCall(cancellationToken);
+        using IoOperationScope call = BeginIoOperation(cancellationToken);
         await inner.WriteAsync(buffer, _closeCancellation.Token).ConfigureAwait(false);
     }
 
     public override async Task FlushAsync(CancellationToken cancellationToken)
     {
-        using CallScope call = BeginCall(cancellationToken);
+        using IoOperationScope call = BeginIoOperation(cancellationToken);
         await inner.FlushAsync(_closeCancellation.Token).ConfigureAwait(false);
     }
 
@@ -77,39 +77,39 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
             if (_isClosed)
                 return;
             _isClosed = true;
-            _activeCallCount++;
+            _activeIoOperationCount++;
         }
         _closeCancellation.Cancel();
-        EndCall();
+        EndIoOperation();
     }
 
     // It is unknown how much a cancelled call has transferred, so cancellation closes the tunnel.
-    private CallScope BeginCall(CancellationToken token)
+    private IoOperationScope BeginIoOperation(CancellationToken token)
     {
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isClosed, this);
-            _activeCallCount++;
+            _activeIoOperationCount++;
         }
-        return new CallScope(this, token.UnsafeRegister(static tunnel => ((HttpTunnel)tunnel!).Dispose(), this));
+        return new IoOperationScope(this, token.UnsafeRegister(static tunnel => ((HttpTunnel)tunnel!).Dispose(), this));
     }
 
-    private void EndCall()
+    private void EndIoOperation()
     {
         lock (_lock)
         {
-            if (--_activeCallCount > 0 || !_isClosed)
+            if (--_activeIoOperationCount > 0 || !_isClosed)
                 return;
         }
         onReleased();
     }
 
-    private readonly struct CallScope(HttpTunnel tunnel, CancellationTokenRegistration cancellation) : IDisposable
+    private readonly struct IoOperationScope(HttpTunnel tunnel, CancellationTokenRegistration cancellation) : IDisposable
     {
         public void Dispose()
         {
             cancellation.Unregister();
-            tunnel.EndCall();
+            tunnel.EndIoOperation();
         }
     }
 }

@@ -7,5 +7,5 @@ namespace RaftKv.Node.Transport;
 internal readonly record struct MembershipCallResult(MembershipResponse? Response, bool WasSent, string Reason)
 {
     /// <summary>Why the handshake was refused, if it was.</summary>
-    public RefusalCode Code { get; init; }
+    public HandshakeRefusalCode Code { get; init; }
 }

@@ -25,19 +25,19 @@ internal sealed class MembershipClient(PeerConnector connector)
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
-            FrameBuffer frames = new(connection.Format);
-            frames.Add(FrameKind.MembershipRequest, request.Encode(connection.Format.SupportsMembershipSafetyChecks));
+            OutgoingFrameBuffer frames = new(connection.Format);
+            frames.AddFrame(FrameKind.MembershipRequest, request.Encode(connection.Format.SupportsMembershipSafetyChecks));
             wasSent = true;
             connection.Send(frames.WrittenMemory.Span);
-            FrameStatus status =
-                FrameReader.Read(connection, connection.Format, MembershipResponse.BytesMax, out FrameKind kind, out byte[] body);
+            FrameReadStatus status =
+                FrameReader.Read(connection, connection.Format, MembershipResponse.BodyBytesMax, out FrameKind kind, out byte[] body);
             return (status, kind) switch
             {
-                (FrameStatus.Done, FrameKind.MembershipResponse) when MembershipResponse.Decode(body) is { } response =>
+                (FrameReadStatus.Done, FrameKind.MembershipResponse) when MembershipResponse.Decode(body) is { } response =>
                     new MembershipCallResult(response, WasSent: true, ""),
-                (FrameStatus.Done, FrameKind.Refusal) =>
+                (FrameReadStatus.Done, FrameKind.Refusal) =>
                     new MembershipCallResult(null, WasSent: false, HandshakeRefusal.DecodeText(body)),
-                (FrameStatus.Done, _) => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(FrameStatus.Malformed)),
+                (FrameReadStatus.Done, _) => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(FrameReadStatus.Malformed)),
                 _ => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(status)),
             };
         }

@@ -33,24 +33,24 @@ internal sealed class MembershipServer(TcpTransportOptions options)
 
     private string Respond(PeerConnection connection, NodeId from, bool isPeer, CancellationToken stopping)
     {
-        FrameStatus status;
+        FrameReadStatus status;
         FrameKind kind;
         byte[] body;
-        using (new ConnectionDeadline(options.Clock, connection, options.HandshakeTimeout, "it sent no request in time").Start())
-            status = FrameReader.Read(connection, connection.Format, MembershipRequest.BytesMax, out kind, out body);
-        if (status != FrameStatus.Done)
+        using (new ConnectionDeadlineTimer(options.Clock, connection, options.HandshakeTimeout, "it sent no request in time").Start())
+            status = FrameReader.Read(connection, connection.Format, MembershipRequest.BodyBytesMax, out kind, out body);
+        if (status != FrameReadStatus.Done)
             return FrameReader.Describe(status);
         if (kind != FrameKind.MembershipRequest || MembershipRequest.Decode(body) is not { } request)
-            return FrameReader.Describe(FrameStatus.Malformed);
-        if (!isPeer && !request.Change.IsLookup && !request.Change.IsAdditionOf(from))
+            return FrameReader.Describe(FrameReadStatus.Malformed);
+        if (!isPeer && !request.Change.IsLookupByAddress && !request.Change.IsAdditionOf(from))
             return Refuse(connection, "it is not a member, and may only request to be added itself");
         if (options.MembershipHandler is not { } handler)
             return Refuse(connection, "no group runs here");
         NodeLog.ChangeAsked(options.Logger, options.Self, request.Group, from, request.Change.ToString());
         Task<MembershipResponse> responseTask = handler.ChangeAsync(request);
         responseTask.Wait(stopping);
-        FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.MembershipResponse, responseTask.Result.Encode(connection.Format.SupportsMembershipSafetyChecks));
+        OutgoingFrameBuffer frames = new(connection.Format);
+        frames.AddFrame(FrameKind.MembershipResponse, responseTask.Result.Encode(connection.Format.SupportsMembershipSafetyChecks));
         connection.Send(frames.WrittenMemory.Span);
         return "";
     }

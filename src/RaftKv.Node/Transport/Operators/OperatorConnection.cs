@@ -10,14 +10,14 @@ internal sealed class OperatorConnection : IOperatorConnection
     private const int MessageBytesMax = 32 * 1024 * 1024;
 
     private readonly PeerConnection _connection;
-    private readonly FrameBuffer _frames;
-    private readonly ConnectionDeadline _deadline;
+    private readonly OutgoingFrameBuffer _frames;
+    private readonly ConnectionDeadlineTimer _deadline;
     private readonly CancellationTokenRegistration _cancellation;
 
     public OperatorConnection(PeerConnection connection, string remote, TimeProvider time, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        (_connection, Remote, _frames) = (connection, remote, new FrameBuffer(connection.Format));
-        _deadline = new ConnectionDeadline(time, connection, timeout, "it did not respond in time");
+        (_connection, Remote, _frames) = (connection, remote, new OutgoingFrameBuffer(connection.Format));
+        _deadline = new ConnectionDeadlineTimer(time, connection, timeout, "it did not respond in time");
         _cancellation = cancellationToken.UnsafeRegister(static state => ((PeerConnection)state!).Close("the request was cancelled"), connection);
     }
 
@@ -34,26 +34,26 @@ internal sealed class OperatorConnection : IOperatorConnection
         if (message.Length > MessageBytesMax)
             throw new IOException($"the message exceeds the limit of {MessageBytesMax} bytes");
         _frames.Clear();
-        _frames.Add(FrameKind.OperatorMessage, message);
-        WithDeadline(() =>
+        _frames.AddFrame(FrameKind.OperatorMessage, message);
+        RunWithDeadline(() =>
         {
             _connection.Send(_frames.WrittenMemory.Span);
             return [];
         });
     }
 
-    public byte[] Receive() => WithDeadline(() =>
+    public byte[] Receive() => RunWithDeadline(() =>
         (FrameReader.Read(_connection, _connection.Format, MessageBytesMax, out FrameKind kind, out byte[] body), kind) switch
         {
-            (FrameStatus.Done, FrameKind.OperatorMessage) => body,
-            (FrameStatus.Done, FrameKind.Refusal) =>
+            (FrameReadStatus.Done, FrameKind.OperatorMessage) => body,
+            (FrameReadStatus.Done, FrameKind.Refusal) =>
                 throw new IOException((Refusal = HandshakeRefusal.Receive(_connection, _connection.Format, body, NodeId.None, NodeId.None)).Text),
-            (FrameStatus.Done, _) => throw new IOException(FrameReader.Describe(FrameStatus.Malformed)),
+            (FrameReadStatus.Done, _) => throw new IOException(FrameReader.Describe(FrameReadStatus.Malformed)),
             (var status, _) => throw new IOException(FrameReader.Describe(status)),
         });
 
     /// <summary>Waits for the peer to close first. Over HTTP/2, closing is a reset, which may overtake the last response.</summary>
-    public void WaitForClose()
+    public void WaitForPeerToClose()
     {
         try
         {
@@ -72,7 +72,7 @@ internal sealed class OperatorConnection : IOperatorConnection
         _connection.Dispose();
     }
 
-    private byte[] WithDeadline(Func<byte[]> operation)
+    private byte[] RunWithDeadline(Func<byte[]> operation)
     {
         _deadline.Start();
         try

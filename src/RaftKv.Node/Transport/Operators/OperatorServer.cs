@@ -4,7 +4,7 @@ namespace RaftKv.Node.Transport;
 internal sealed class OperatorServer(TcpTransportOptions options)
 {
     // Limits concurrent operator connections, because each takes a thread.
-    private const int ConcurrencyMax = 16;
+    private const int ConcurrentConnectionsMax = 16;
 
     // The timeout for each message. It is needed because a stalled backup download keeps the store from reclaiming space.
     private static readonly TimeSpan MessageTimeout = TimeSpan.FromMinutes(1);
@@ -17,9 +17,10 @@ internal sealed class OperatorServer(TcpTransportOptions options)
         try
         {
             OperatorHandler? handler = options.GetOperatorHandler?.Invoke();
-            HandshakeRefusal? refusal = Interlocked.Increment(ref _activeConnectionCount) > ConcurrencyMax ? new("too many operators are connected")
-                : handler is null ? new("it serves no operators on this port", RefusalCode.OperatorsNotServed)
-                : CheckSecurity(connection);
+            HandshakeRefusal? refusal = Interlocked.Increment(ref _activeConnectionCount) > ConcurrentConnectionsMax
+                ? new("too many operators are connected")
+                : handler is null ? new("it serves no operators on this port", HandshakeRefusalCode.OperatorsNotServed)
+                : RefuseIfUnsecured(connection);
             if (refusal is not null)
             {
                 HandshakeRefusal.Send(connection, connection.Format, refusal.Text, refusal.Code);
@@ -28,7 +29,7 @@ internal sealed class OperatorServer(TcpTransportOptions options)
             using OperatorConnection operatorConnection = new(connection, remote, options.Clock, MessageTimeout, stopping);
             operatorConnection.Send([]);
             handler!(operatorConnection, stopping);
-            operatorConnection.WaitForClose();
+            operatorConnection.WaitForPeerToClose();
             return "";
         }
         finally
@@ -39,9 +40,9 @@ internal sealed class OperatorServer(TcpTransportOptions options)
 
     // The handshakes have checked the secret if there is one, and the certificate if there is TLS. Without TLS the proof of the secret
     // would not cover the requests that follow it.
-    private HandshakeRefusal? CheckSecurity(PeerConnection connection) =>
+    private HandshakeRefusal? RefuseIfUnsecured(PeerConnection connection) =>
         options.SharedSecret is null && options.Certificates is not { TrustsAnybody: false }
-            ? new("its cluster has neither a shared secret nor certificates, so it serves no operators", RefusalCode.Unsecured)
+            ? new("its cluster has neither a shared secret nor certificates, so it serves no operators", HandshakeRefusalCode.Unsecured)
         : connection.HasTls ? null
         : new("it serves operators over TLS only");
 }

@@ -18,7 +18,7 @@ internal sealed class CommitMessageCoalescer : IDisposable
     /// <summary>
     /// Delaying starts after this many commit messages in a row were closely followed by another message. Few delays then run to the timeout.
     /// </summary>
-    public const int QuickFollowUpCountMin = 8;
+    public const int QuickFollowUpsBeforeDelaying = 8;
 
     private static readonly TimeSpan FollowUpWindow = DelayMax / 2;
     private static readonly TimeSpan NoDelayAfterForwardingPeriod = TimeSpan.FromSeconds(1);
@@ -28,7 +28,7 @@ internal sealed class CommitMessageCoalescer : IDisposable
     private readonly ITimer _timer;
 
     // When the last message was queued, if it carried only the commit index.
-    private long? _commitQueuedAt;
+    private long? _commitOnlyMessageQueuedAt;
     private long? _forwardedAt;
     private int _quickFollowUpCount;
 
@@ -47,18 +47,18 @@ internal sealed class CommitMessageCoalescer : IDisposable
         lock (_lock)
         {
             long now = _clock.GetTimestamp();
-            long? previousCommitQueuedAt = _commitQueuedAt;
+            long? previousCommitQueuedAt = _commitOnlyMessageQueuedAt;
             if (previousCommitQueuedAt is { } queuedAt)
             {
                 _quickFollowUpCount = _clock.GetElapsedTime(queuedAt, now) <= FollowUpWindow
-                    ? Math.Min(_quickFollowUpCount + 1, QuickFollowUpCountMin)
+                    ? Math.Min(_quickFollowUpCount + 1, QuickFollowUpsBeforeDelaying)
                     : 0;
             }
             if (message is ProposeResponse or ReadIndexResponse)
                 _forwardedAt = now;
-            _commitQueuedAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
+            _commitOnlyMessageQueuedAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
             // Never delay two in a row, because the second would postpone the timer of the first.
-            if (_commitQueuedAt is null || previousCommitQueuedAt is not null || _quickFollowUpCount < QuickFollowUpCountMin)
+            if (_commitOnlyMessageQueuedAt is null || previousCommitQueuedAt is not null || _quickFollowUpCount < QuickFollowUpsBeforeDelaying)
                 return false;
             if (_forwardedAt is { } forwardedAt && _clock.GetElapsedTime(forwardedAt, now) < NoDelayAfterForwardingPeriod)
                 return false;

@@ -7,10 +7,10 @@ namespace RaftKv.Node.Transport;
 internal sealed class ConnectionDemandTracker(TimeSpan idleTimeout, TimeProvider time, Action startThread)
 {
     private readonly Lock _lock = new();
-    private volatile bool _isPersistent = true;
-    private volatile bool _hasDemand;
+    private volatile bool _isConnectionPermanent = true;
+    private volatile bool _isConnectionNeeded;
     private volatile bool _isThreadRunning;
-    private bool _isEnabled;
+    private bool _isConnectingAllowed;
     private long _lastNeededAt;
 
     /// <summary>Whether the connection is no longer needed. Polled by the thread.</summary>
@@ -18,43 +18,43 @@ internal sealed class ConnectionDemandTracker(TimeSpan idleTimeout, TimeProvider
     {
         get
         {
-            if (_isPersistent || _hasDemand)
-                (_hasDemand, _lastNeededAt) = (false, time.GetTimestamp());
+            if (_isConnectionPermanent || _isConnectionNeeded)
+                (_isConnectionNeeded, _lastNeededAt) = (false, time.GetTimestamp());
             return time.GetElapsedTime(_lastNeededAt) >= idleTimeout;
         }
     }
 
     /// <summary>Allows connections to be opened. May be called repeatedly.</summary>
     /// <param name="isPersistent">Whether the connection stays open while idle.</param>
-    public void Enable(bool isPersistent)
+    public void AllowConnecting(bool isPersistent)
     {
         lock (_lock)
-            (_isEnabled, _isPersistent) = (true, isPersistent);
-        StartIfNeeded();
+            (_isConnectingAllowed, _isConnectionPermanent) = (true, isPersistent);
+        StartThreadIfNeeded();
     }
 
     /// <summary>Records that there is something to send. Thread-safe.</summary>
     public void MarkNeeded()
     {
-        _hasDemand = true;
+        _isConnectionNeeded = true;
         // End writes the other flag and then reads this one. Without a full fence, each could miss the other's write.
         Interlocked.MemoryBarrier();
         if (!_isThreadRunning)
-            StartIfNeeded();
+            StartThreadIfNeeded();
     }
 
     /// <summary>Called when the thread exits.</summary>
     public void OnThreadExited()
     {
         _isThreadRunning = false;
-        StartIfNeeded();
+        StartThreadIfNeeded();
     }
 
-    private void StartIfNeeded()
+    private void StartThreadIfNeeded()
     {
         lock (_lock)
         {
-            if (!_isEnabled || _isThreadRunning || !(_isPersistent || _hasDemand))
+            if (!_isConnectingAllowed || _isThreadRunning || !(_isConnectionPermanent || _isConnectionNeeded))
                 return;
             (_isThreadRunning, _lastNeededAt) = (true, time.GetTimestamp());
         }

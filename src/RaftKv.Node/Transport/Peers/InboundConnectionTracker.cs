@@ -4,24 +4,24 @@ namespace RaftKv.Node.Transport;
 internal sealed class InboundConnectionTracker
 {
     private int _openConnectionCount;
-    private volatile bool _hasLeaseReads;
-    private volatile bool _wasConnected;
+    private volatile bool _peerHasLeaseReads;
+    private volatile bool _hasEverConnected;
 
     /// <summary>Whether the peer's last connection declared that it has <c>LeaseReads</c> off.</summary>
-    public bool LacksLeaseReads => _wasConnected && !_hasLeaseReads;
+    public bool PeerHasLeaseReadsOff => _hasEverConnected && !_peerHasLeaseReads;
 
     /// <summary>
     /// Whether a refused connection to the peer may start an early election. False while the peer can still send, as through a firewall that rejects
     /// only one direction, and if the peer may hold a leader lease.
     /// </summary>
-    public bool AllowsEarlyElection => LacksLeaseReads && Volatile.Read(ref _openConnectionCount) == 0;
+    public bool AllowsEarlyElection => PeerHasLeaseReadsOff && Volatile.Read(ref _openConnectionCount) == 0;
 
     /// <summary>Called before the first message of a connection is delivered.</summary>
     public void OnOpened(bool hasLeaseReads)
     {
         Interlocked.Increment(ref _openConnectionCount);
-        _hasLeaseReads = hasLeaseReads;
-        _wasConnected = true;
+        _peerHasLeaseReads = hasLeaseReads;
+        _hasEverConnected = true;
     }
 
     /// <summary>Called after the last message of a connection was delivered.</summary>

@@ -13,12 +13,12 @@ internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleT
     // Slightly less than one wait, so that every wait without data is followed by a keepalive.
     private static readonly TimeSpan SendInterval = 0.8 * ConnectionStream.PollTimeout;
 
-    private long _lastSentAt = ThreadTimeProvider.Instance.GetTimestamp();
+    private long _lastSentAt = TimerThreadTimeProvider.Instance.GetTimestamp();
 
-    /// <summary>The callback for <see cref="PeerConnection.SetReceiveCallback"/>.</summary>
-    public void Check()
+    /// <summary>The callback for <see cref="PeerConnection.SetReceivePollCallback"/>.</summary>
+    public void CloseIfIdleOrSendKeepalive()
     {
-        if (connection.IdleTime >= idleTimeout)
+        if (connection.TimeSinceLastReceive >= idleTimeout)
             connection.Close(string.Create(CultureInfo.InvariantCulture, $"nothing was received from it for {idleTimeout.TotalSeconds:0.#} s"));
         else
             SendIfDue();
@@ -26,8 +26,8 @@ internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleT
 
     public void SendIfDue()
     {
-        long now = ThreadTimeProvider.Instance.GetTimestamp();
-        if (ThreadTimeProvider.Instance.GetElapsedTime(_lastSentAt, now) < SendInterval)
+        long now = TimerThreadTimeProvider.Instance.GetTimestamp();
+        if (TimerThreadTimeProvider.Instance.GetElapsedTime(_lastSentAt, now) < SendInterval)
             return;
         _lastSentAt = now;
         send();

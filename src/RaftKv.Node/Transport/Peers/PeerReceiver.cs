@@ -11,28 +11,30 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     private const int RetainedCapacityMax = 1024 * 1024;
 
     // Fewer bytes than this do not count as progress on a frame.
-    private const int ProgressBytesMin = 32 * 1024;
+    private const int PartialFrameProgressBytesMin = 32 * 1024;
 
     private readonly List<(GroupId Group, LogIndex Applied)> _appliedIndexes = [];
     private byte[] _decompressionBuffer = [];
 
-    /// <summary>Runs until the connection ends. Returns <see cref="FrameStatus.NeedMore"/> if the peer closed it, and otherwise the error.</summary>
-    public FrameStatus Run(CancellationToken stopping)
+    /// <summary>
+    /// Runs until the connection ends. Returns <see cref="FrameReadStatus.NeedMore"/> if the peer closed it, and otherwise the error.
+    /// </summary>
+    public FrameReadStatus Run(CancellationToken stopping)
     {
         // Without a deadline, a frame with a corrupted length or lost bytes would swallow everything that follows it.
-        using ConnectionDeadline deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
+        using ConnectionDeadlineTimer deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
         KeepaliveMonitor? keepalive = connection.Format.SupportsKeepalive
             ? new KeepaliveMonitor(connection, options.SilenceTimeout, SendKeepalive)
             : null;
         if (keepalive is not null)
-            connection.SetReceiveCallback(keepalive.Check);
+            connection.SetReceivePollCallback(keepalive.CloseIfIdleOrSendKeepalive);
         long bytesAtStart = 0;
         do
         {
             ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
             long length = unreadBytes.Length;
             List<Message> messages = [];
-            FrameStatus status = ReadFrames(ref unreadBytes, messages);
+            FrameReadStatus status = ReadFrames(ref unreadBytes, messages);
             long remainingBytes = unreadBytes.Length;
             if (remainingBytes < length)
                 receiver.Received(peer, length - remainingBytes);
@@ -44,24 +46,24 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
                 deadline.Stop();
             if (messages.Count > 0)
                 Deliver(messages, keepalive, stopping);
-            if (status != FrameStatus.NeedMore)
+            if (status != FrameReadStatus.NeedMore)
                 return status;
-            if (remainingBytes > 0 && (!deadline.IsRunning || HasProgressed(bytesAtStart)))
+            if (remainingBytes > 0 && (!deadline.IsRunning || HasPartialFrameProgressed(bytesAtStart)))
             {
                 deadline.Start();
                 bytesAtStart = remainingBytes;
             }
         }
-        while (connection.Receive());
-        return FrameStatus.NeedMore;
+        while (connection.TryReceiveMoreBytes());
+        return FrameReadStatus.NeedMore;
     }
 
     // Bytes that contain frame headers are not progress: a frame with a damaged length is swallowing later frames, and heartbeats could feed it for
     // hours.
-    private bool HasProgressed(long bytesAtStart)
+    private bool HasPartialFrameProgressed(long bytesAtStart)
     {
         ReadOnlySpan<byte> newBytes = connection.ReceiveBuffer.UnreadBytes.FirstSpan[(int)bytesAtStart..];
-        return newBytes.Length >= ProgressBytesMin && !Frame.ContainsHeader(newBytes, connection.Format);
+        return newBytes.Length >= PartialFrameProgressBytesMin && !PeerFrameCodec.ContainsHeader(newBytes, connection.Format);
     }
 
     // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
@@ -75,23 +77,23 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
 
     private void SendKeepalive()
     {
-        Span<byte> frame = stackalloc byte[Frame.HeaderBytes];
-        Frame.WriteHeader(frame, FrameKind.Keepalive, connection.Format);
+        Span<byte> frame = stackalloc byte[PeerFrameCodec.HeaderBytes];
+        PeerFrameCodec.WriteHeader(frame, FrameKind.Keepalive, connection.Format);
         // Close the connection if the socket is full. A live peer reads continuously, so this one has gone.
         if (connection.TrySend(frame) < frame.Length)
             connection.Close("it does not read from the connection");
     }
 
     // Reads all complete frames. Returns NeedMore, or the error.
-    private FrameStatus ReadFrames(ref ReadOnlySequence<byte> buffer, List<Message> messages)
+    private FrameReadStatus ReadFrames(ref ReadOnlySequence<byte> buffer, List<Message> messages)
     {
         while (true)
         {
-            FrameStatus status =
-                Frame.TryRead(ref buffer, connection.Format, options.BodyBytesMax, out FrameKind kind, out ReadOnlySequence<byte> body);
-            if (status == FrameStatus.Done && !TryHandleFrame(kind, body.FirstSpan, messages))
-                status = FrameStatus.Malformed;
-            if (status != FrameStatus.Done)
+            FrameReadStatus status =
+                PeerFrameCodec.TryRead(ref buffer, connection.Format, options.BodyBytesMax, out FrameKind kind, out ReadOnlySequence<byte> body);
+            if (status == FrameReadStatus.Done && !TryHandleFrame(kind, body.FirstSpan, messages))
+                status = FrameReadStatus.Malformed;
+            if (status != FrameReadStatus.Done)
                 return status;
         }
     }

@@ -22,27 +22,27 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     private readonly SortedSet<GroupId> _groupsWithNewAppliedIndex = [];
     private readonly SortedList<GroupId, MemberNotice> _configurationAnnouncements = [];
     private readonly List<(GroupId Group, LogIndex Applied)> _takenAppliedIndexes = [];
-    private readonly Stack<FrameBuffer> _bufferPool = new(PooledBuffersMax);
-    private List<FrameBuffer> _queuedFrames = [];
-    private List<FrameBuffer> _takenFrames = [];
+    private readonly Stack<OutgoingFrameBuffer> _bufferPool = new(PooledBuffersMax);
+    private List<OutgoingFrameBuffer> _queuedFrames = [];
+    private List<OutgoingFrameBuffer> _framesBeingSent = [];
 
     // A list is enough: few members have damaged logs at any time, and each has one request in flight.
     private readonly List<RepairNotice> _repairMessages = [];
 
     // At most one digest and one verdict for each group.
     private readonly SortedList<(GroupId Group, bool IsVerdict), AttestationNotice> _attestations = [];
-    private bool _areMessagesDue;
+    private bool _areMessagesReadyToSend;
     private bool _isIdentityUpdateDue;
     private bool _isKeepaliveDue;
 
     // Datagrams beyond this limit are dropped, like other traffic to a slow peer.
     private const int QueuedDatagramBytesMax = 1024 * 1024;
     private readonly List<(GroupId Group, ReadOnlyMemory<byte> Datagram)> _datagrams = [];
-    private int _datagramBytes;
+    private int _queuedDatagramBytes;
     private long _queuedBytes;
 
     // The bytes that are queued, plus those that were taken and not yet returned.
-    private long _reservedBytes;
+    private long _queuedAndSendingBytes;
     private bool _isClosed;
 
     /// <summary>The approximate size of the queued messages.</summary>
@@ -55,7 +55,8 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
         {
             lock (_lock)
             {
-                return (_areMessagesDue && _queuedFrames.Count > 0) || _groupsWithNewAppliedIndex.Count > 0 || _configurationAnnouncements.Count > 0
+                return (_areMessagesReadyToSend && _queuedFrames.Count > 0) || _groupsWithNewAppliedIndex.Count > 0
+                    || _configurationAnnouncements.Count > 0
                     || _repairMessages.Count > 0
                     || _attestations.Count > 0 || _datagrams.Count > 0 || _isIdentityUpdateDue || _isKeepaliveDue;
             }
@@ -66,22 +67,22 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     public void MarkReadyToSend()
     {
         lock (_lock)
-            _areMessagesDue = true;
+            _areMessagesReadyToSend = true;
     }
 
     /// <summary>Queues a message, which is sent with the next item that is due. Returns false if the message was dropped.</summary>
     public bool TryAdd(Message message)
     {
-        int bytes = FrameBuffer.EncodedSize(message);
+        int bytes = OutgoingFrameBuffer.EncodedSize(message);
         lock (_lock)
         {
-            if (_isClosed || !memoryLimiter.TryReserve(_reservedBytes, bytes))
+            if (_isClosed || !memoryLimiter.TryReserve(_queuedAndSendingBytes, bytes))
                 return false;
             _queuedBytes += bytes;
-            _reservedBytes += bytes;
+            _queuedAndSendingBytes += bytes;
             // The messages that were due have been sent or dropped.
             if (_queuedFrames.Count == 0)
-                _areMessagesDue = false;
+                _areMessagesReadyToSend = false;
             if (_queuedFrames.Count == 0 || _queuedFrames[^1].Length >= FrameTargetBytes)
                 BeginFrame();
             _queuedFrames[^1].AddMessage(message);
@@ -130,10 +131,10 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     {
         lock (_lock)
         {
-            if (_isClosed || _datagramBytes + datagram.Length > QueuedDatagramBytesMax)
+            if (_isClosed || _queuedDatagramBytes + datagram.Length > QueuedDatagramBytesMax)
                 return;
             _datagrams.Add((group, datagram));
-            _datagramBytes += datagram.Length;
+            _queuedDatagramBytes += datagram.Length;
         }
     }
 
@@ -146,7 +147,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
                 return [];
             (GroupId, ReadOnlyMemory<byte>)[] datagrams = [.. _datagrams];
             _datagrams.Clear();
-            _datagramBytes = 0;
+            _queuedDatagramBytes = 0;
             return datagrams;
         }
     }
@@ -217,12 +218,13 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     /// Takes the messages, progress and membership notices. The messages are in open frames, which the caller must end and return. The lists are
     /// valid until the next call.
     /// </summary>
-    public IReadOnlyList<FrameBuffer> Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes, out MemberNotice[] announcements)
+    public IReadOnlyList<OutgoingFrameBuffer> TakeForSending(
+        out IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes, out MemberNotice[] announcements)
     {
         lock (_lock)
         {
-            _takenFrames.Clear();
-            (_queuedFrames, _takenFrames) = (_takenFrames, _queuedFrames);
+            _framesBeingSent.Clear();
+            (_queuedFrames, _framesBeingSent) = (_framesBeingSent, _queuedFrames);
             _queuedBytes = 0;
             _takenAppliedIndexes.Clear();
             // Check the count first, because enumerating a sorted set allocates.
@@ -235,16 +237,16 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
             appliedIndexes = _takenAppliedIndexes;
             announcements = [.. _configurationAnnouncements.Values];
             _configurationAnnouncements.Clear();
-            return _takenFrames;
+            return _framesBeingSent;
         }
     }
 
     /// <summary>Returns a portion that was sent or discarded.</summary>
-    public void ReturnToPool(FrameBuffer frame)
+    public void ReturnToPool(OutgoingFrameBuffer frame)
     {
         lock (_lock)
         {
-            ReleaseBudget(frame.MessageBytes);
+            ReleaseMemoryBudget(frame.TotalMessageBytes);
             frame.Clear();
             if (_bufferPool.Count < PooledBuffersMax)
                 _bufferPool.Push(frame);
@@ -264,7 +266,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
         lock (_lock)
         {
             _queuedFrames.Clear();
-            ReleaseBudget(_queuedBytes);
+            ReleaseMemoryBudget(_queuedBytes);
             _queuedBytes = 0;
         }
     }
@@ -275,25 +277,25 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
         lock (_lock)
         {
             _queuedFrames.Clear();
-            ReleaseBudget(_reservedBytes);
+            ReleaseMemoryBudget(_queuedAndSendingBytes);
             _queuedBytes = 0;
             _isClosed = true;
         }
     }
 
     // Close has already released the budget of the portions that were taken before it.
-    private void ReleaseBudget(long bytes)
+    private void ReleaseMemoryBudget(long bytes)
     {
         if (_isClosed)
             return;
-        _reservedBytes -= bytes;
+        _queuedAndSendingBytes -= bytes;
         memoryLimiter.Release(bytes);
     }
 
     private void BeginFrame()
     {
-        if (!_bufferPool.TryPop(out FrameBuffer? frame))
-            frame = new FrameBuffer();
+        if (!_bufferPool.TryPop(out OutgoingFrameBuffer? frame))
+            frame = new OutgoingFrameBuffer();
         frame.BeginFrame();
         _queuedFrames.Add(frame);
     }

@@ -19,7 +19,7 @@ namespace RaftKv.Node.Transport;
 internal sealed class PeerSender : IPoolWorkItem, IDisposable
 {
     // Longer queues go to a thread that may block, so that the flushing thread is not delayed.
-    private const int InlineBytesMax = 64 * 1024;
+    private const int InlineSendBytesMax = 64 * 1024;
 
     private const string NotNeededCloseReason = "it is no longer needed";
 
@@ -48,9 +48,9 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private PeerConnection? _drainingConnection;
 
     // The buffers taken from the queue and not yet fully sent: progress and notice frames first, then portions. The first may be partly sent.
-    private readonly Queue<FrameBuffer> _pendingFrames = new();
-    private FrameBuffer _controlFrames = null!;
-    private int _sentBytes;
+    private readonly Queue<OutgoingFrameBuffer> _pendingFrames = new();
+    private OutgoingFrameBuffer _controlFrames = null!;
+    private int _firstPendingFrameSentBytes;
 
     public PeerSender(
         TcpTransportOptions options, NodeId peer, EndPoint address, PeerConnector connector, SendQueueMemoryLimiter budget,
@@ -60,24 +60,24 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         _threads = threads;
         _options = options;
         _peer = peer;
-        Address = address;
+        PeerAddress = address;
         _receiver = receiver;
         _queue = new PeerSendQueue(budget);
         // Use real time and not the configured clock, which an application's test may never advance.
-        _commitCoalescer = new CommitMessageCoalescer(ThreadTimeProvider.Instance, FlushDelayedMessages);
+        _commitCoalescer = new CommitMessageCoalescer(TimerThreadTimeProvider.Instance, FlushDelayedMessages);
         _backoff = Backoff.ForPeerReconnects(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
-        _demandTracker = new ConnectionDemandTracker(options.IdleTimeout, options.Clock, () => threads.Add(Run));
+        _demandTracker = new ConnectionDemandTracker(options.OnDemandConnectionIdleTimeout, options.Clock, () => threads.Enqueue(Run));
     }
 
-    public EndPoint Address { get; }
+    public EndPoint PeerAddress { get; }
 
     /// <summary>The state of the peer's incoming connections. It is kept when the peer's address changes.</summary>
     public InboundConnectionTracker InboundConnections { get; init; } = new();
 
     /// <summary>The log formats that the peer reported on the current connection, or null while there is none.</summary>
     /// <remarks>Read without the lock, because a holder of the lock must check the queue again afterwards; see <see cref="Flush"/>.</remarks>
-    public LogFormatRange? PeerFormats => _connection?.PeerFormats;
+    public LogFormatRange? PeerFormats => _connection?.PeerLogFormats;
 
     /// <summary>The peer's process number on the current connection, or 0 if there is no connection or the peer sent none.</summary>
     public long PeerProcessInstanceId => _connection?.PeerIdentity?.ProcessInstanceId ?? 0;
@@ -100,8 +100,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     /// <summary>Called on the sender's thread when a new connection has replaced a broken one, if the peer has no keepalive.</summary>
     public Action OnReconnected { private get; init; } = static () => { };
 
-    /// <inheritdoc cref="ConnectionDemandTracker.Enable"/>
-    public void Start(bool isPermanent) => _demandTracker.Enable(isPermanent);
+    /// <inheritdoc cref="ConnectionDemandTracker.AllowConnecting"/>
+    public void Start(bool isPermanent) => _demandTracker.AllowConnecting(isPermanent);
 
     /// <summary>Queues a message. When the queue is full the message is dropped and the peer reported unreachable.</summary>
     public void Send(Message message)
@@ -149,10 +149,10 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             {
                 if (_connection is not { } connection || _drainingConnection is not null)
                     return;
-                if (_queue.QueuedBytes <= InlineBytesMax && TrySendWithoutBlocking(connection))
+                if (_queue.QueuedBytes <= InlineSendBytesMax && TrySendWithoutBlocking(connection))
                     continue;
                 _drainingConnection = connection;
-                _threads.Add(this);
+                _threads.Enqueue(this);
             }
             finally
             {
@@ -162,7 +162,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     }
 
     /// <summary>Skips the backoff, because the peer's own connection has just opened or closed.</summary>
-    public void RetryNow() => _retrySignal.Set();
+    public void SkipReconnectBackoff() => _retrySignal.Set();
 
     /// <summary>Ends <see cref="Run"/>, because the node is no longer a peer or the transport is stopping.</summary>
     public void Dispose()
@@ -210,7 +210,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         PeerConnection connection = _drainingConnection!;
         try
         {
-            Drain(connection);
+            DrainWithBlockingSends(connection);
         }
         catch (Exception e)
         {
@@ -232,12 +232,12 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         if (reason != _unreachableReason)
             (_unreachableSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
         _unreachableReason = reason;
-        bool isOutageExpected = _options.DiscoveryHandler is not null && _refusal?.Code == RefusalCode.NotAPeer
+        bool isOutageExpected = _options.DiscoveryHandler is not null && _refusal?.Code == HandshakeRefusalCode.NotAPeer
             && _options.Clock.GetElapsedTime(_unreachableSince) < _options.HandshakeTimeout;
         if (_isOutageLogged || isOutageExpected)
             return;
         _isOutageLogged = true;
-        _options.ConnectionLog.PeerLost(_peer, Address, reason);
+        _options.ConnectionLog.PeerLost(_peer, PeerAddress, reason);
     }
 
     // Returns why the connection ended, for the log.
@@ -245,13 +245,13 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     {
         try
         {
-            (PeerConnection? connection, _refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _stopCancellation.Token);
+            (PeerConnection? connection, _refusal) = _connector.TryConnect(_peer, PeerAddress, ConnectionPurpose.Messages, _stopCancellation.Token);
             if (connection is null)
                 return _refusal!.Text;
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 _stopCancellation.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
-            _options.ConnectionLog.PeerConnected(_peer, Address);
+            _options.ConnectionLog.PeerConnected(_peer, PeerAddress);
             _unreachableReason = null;
             _backoff.Reset();
             RunConnection(connection);
@@ -269,12 +269,12 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         KeepaliveMonitor? keepalive = connection.Format.SupportsKeepalive
             ? new KeepaliveMonitor(connection, _options.SilenceTimeout, SendKeepalive)
             : null;
-        connection.SetReceiveCallback(() =>
+        connection.SetReceivePollCallback(() =>
         {
             if (_demandTracker.HasIdleTimedOut)
                 connection.Close(NotNeededCloseReason);
             else
-                keepalive?.Check();
+                keepalive?.CloseIfIdleOrSendKeepalive();
         });
         if (keepalive is null)
             connection.EnableTcpKeepalive(_options.SilenceTimeout);
@@ -299,7 +299,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     {
         try
         {
-            while (connection.Receive())
+            while (connection.TryReceiveMoreBytes())
                 connection.ReceiveBuffer.Consume(connection.ReceiveBuffer.UnreadBytes.Length);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
@@ -335,8 +335,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         {
             // Drop the broken connection's pending buffers: they are in its format, and the first may have been partly sent.
             while (_pendingFrames.Count > 0)
-                RemoveFirstPending();
-            _controlFrames = new FrameBuffer(connection.Format);
+                RemoveFirstPendingFrame();
+            _controlFrames = new OutgoingFrameBuffer(connection.Format);
             _connection = connection;
         }
     }
@@ -344,48 +344,48 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     // Returns false if the socket did not accept everything.
     private bool TrySendWithoutBlocking(PeerConnection connection)
     {
-        TakeQueued();
-        while (_pendingFrames.TryPeek(out FrameBuffer? firstFrame))
+        MoveQueuedToPendingFrames();
+        while (_pendingFrames.TryPeek(out OutgoingFrameBuffer? firstFrame))
         {
             EndFrame(firstFrame, connection);
-            _sentBytes += connection.TrySend(firstFrame.WrittenMemory.Span[_sentBytes..]);
-            if (_sentBytes < firstFrame.Length)
+            _firstPendingFrameSentBytes += connection.TrySend(firstFrame.WrittenMemory.Span[_firstPendingFrameSentBytes..]);
+            if (_firstPendingFrameSentBytes < firstFrame.Length)
                 return false;
             OnSent(firstFrame);
         }
         return !connection.HasUnsentBytes;
     }
 
-    private void Drain(PeerConnection connection)
+    private void DrainWithBlockingSends(PeerConnection connection)
     {
         // First send the bytes that TLS has accepted but the socket has not.
         connection.Send([]);
         while (true)
         {
-            while (_pendingFrames.TryPeek(out FrameBuffer? firstFrame))
+            while (_pendingFrames.TryPeek(out OutgoingFrameBuffer? firstFrame))
             {
                 EndFrame(firstFrame, connection);
-                connection.Send(firstFrame.WrittenMemory.Span[_sentBytes..]);
+                connection.Send(firstFrame.WrittenMemory.Span[_firstPendingFrameSentBytes..]);
                 OnSent(firstFrame);
             }
             if (!_queue.NeedsFlush)
                 return;
-            TakeQueued();
+            MoveQueuedToPendingFrames();
         }
     }
 
     // Moves the queued items to _pendingFrames, which must be empty.
-    private void TakeQueued()
+    private void MoveQueuedToPendingFrames()
     {
-        IReadOnlyList<FrameBuffer> messageFrames =
-            _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes, out MemberNotice[] announcements);
+        IReadOnlyList<OutgoingFrameBuffer> messageFrames =
+            _queue.TakeForSending(out IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes, out MemberNotice[] announcements);
         // The statement goes first, so that the peer can check this member's cluster before it accepts the messages.
         if (_queue.TakeIdentityUpdateRequest() && _controlFrames.Format.SupportsIdentityUpdates && _options.IdentityTracker is { } identityTracker)
-            MemberIdentityInfo.AddFrame(_controlFrames, identityTracker.IdentityInfoFor(_peer));
+            MemberIdentityInfo.AddFrame(_controlFrames, identityTracker.GetOwnIdentityToSend(_peer));
         if (appliedIndexes.Count > 0)
-            AppliedIndexFrameCodec.Add(_controlFrames, appliedIndexes);
+            AppliedIndexFrameCodec.AddFrame(_controlFrames, appliedIndexes);
         foreach (MemberNotice message in announcements)
-            ConfigurationFrameCodec.Add(_controlFrames, message);
+            ConfigurationFrameCodec.AddFrame(_controlFrames, message);
         foreach (RepairNotice message in _queue.TakeRepairMessages())
         {
             if (_controlFrames.Format.SupportsLogRepair)
@@ -394,38 +394,38 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         foreach (AttestationNotice message in _queue.TakeAttestations())
         {
             if (_controlFrames.Format.SupportsAttestation)
-                AttestationFrameCodec.Add(_controlFrames, message);
+                AttestationFrameCodec.AddFrame(_controlFrames, message);
         }
         foreach ((GroupId group, ReadOnlyMemory<byte> datagram) in _queue.TakeDatagrams())
         {
             if (_controlFrames.Format.SupportsDatagrams)
-                DatagramFrameCodec.Add(_controlFrames, group, datagram.Span);
+                DatagramFrameCodec.AddFrame(_controlFrames, group, datagram.Span);
         }
         if (_queue.TakeKeepaliveRequest() && _controlFrames.Format.SupportsKeepalive && _controlFrames.Length == 0 && messageFrames.Count == 0)
-            _controlFrames.Add(FrameKind.Keepalive, []);
+            _controlFrames.AddFrame(FrameKind.Keepalive, []);
         if (_controlFrames.Length > 0)
             _pendingFrames.Enqueue(_controlFrames);
-        foreach (FrameBuffer frame in messageFrames)
+        foreach (OutgoingFrameBuffer frame in messageFrames)
             _pendingFrames.Enqueue(frame);
     }
 
     // Ending a frame takes time, so it is done only just before sending.
-    private void EndFrame(FrameBuffer frames, PeerConnection connection)
+    private void EndFrame(OutgoingFrameBuffer frames, PeerConnection connection)
     {
         if (frames.HasOpenFrame)
             frames.EndFrame(FrameKind.Messages, connection.Format, _options.CompressFromBytes);
     }
 
-    private void OnSent(FrameBuffer frames)
+    private void OnSent(OutgoingFrameBuffer frames)
     {
         _receiver.Sent(_peer, frames.Length);
-        RemoveFirstPending();
+        RemoveFirstPendingFrame();
     }
 
-    private void RemoveFirstPending()
+    private void RemoveFirstPendingFrame()
     {
-        FrameBuffer firstFrame = _pendingFrames.Dequeue();
-        _sentBytes = 0;
+        OutgoingFrameBuffer firstFrame = _pendingFrames.Dequeue();
+        _firstPendingFrameSentBytes = 0;
         if (firstFrame == _controlFrames)
             _controlFrames.Clear();
         else

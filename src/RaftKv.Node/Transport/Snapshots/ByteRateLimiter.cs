@@ -9,7 +9,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
     private long _nextSendAllowedAt = time.GetTimestamp();
 
     /// <summary>Reserves bytes, and returns how long to wait before sending them.</summary>
-    public TimeSpan Reserve(int bytes)
+    public TimeSpan ReserveAndGetDelay(int bytes)
     {
         if (bytesPerSecond == 0)
             return TimeSpan.Zero;

@@ -10,7 +10,7 @@ internal sealed class SnapshotFetchManager(
 {
     private readonly Lock _lock = new();
     private readonly SortedList<GroupId, CancellationTokenSource> _cancellations = [];
-    private readonly StallTimeoutTracker _timeouts = new(options.SnapshotStallTimeout);
+    private readonly SnapshotStallTimeoutTracker _timeouts = new(options.SnapshotStallTimeout);
     private bool _disposed;
 
     public void Start(GroupId group, SnapshotOrder fetchRequest, ISnapshotSink sink)
@@ -23,7 +23,7 @@ internal sealed class SnapshotFetchManager(
                 CancellationTokenSource cancellation = new();
                 _cancellations.Add(group, cancellation);
                 SnapshotFetcher fetcher = new(options, connector, group, fetchRequest, sink, addressOf, _timeouts);
-                threads.Add(() => Run(group, fetcher, cancellation));
+                threads.Enqueue(() => Run(group, fetcher, cancellation));
                 return;
             }
         }

@@ -13,7 +13,7 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 internal sealed class SnapshotFetcher(
     TcpTransportOptions options, PeerConnector connector, GroupId group, SnapshotOrder request, ISnapshotSink sink,
-    Func<NodeId, EndPoint?> addressOf, StallTimeoutTracker timeouts)
+    Func<NodeId, EndPoint?> addressOf, SnapshotStallTimeoutTracker timeouts)
 {
     private const string UnresponsiveReason = "it sends nothing and does not respond to a new connection";
 
@@ -22,7 +22,7 @@ internal sealed class SnapshotFetcher(
 
     // The part of the snapshot that the sink already has, and its checksum.
     private SnapshotHolding _receivedPrefix;
-    private uint _checksum;
+    private uint _runningChecksum;
     private long _lastProgressAt;
 
     // When the sender was last known to be alive.
@@ -35,7 +35,7 @@ internal sealed class SnapshotFetcher(
         try
         {
             LoadPartialSnapshot();
-            reason = Fetch(stopping);
+            reason = FetchWithRetries(stopping);
         }
         catch (OperationCanceledException)
         {
@@ -51,7 +51,7 @@ internal sealed class SnapshotFetcher(
     }
 
     // Reconnects until the snapshot is complete or the timeout expires. Returns null on success, and otherwise the reason.
-    private string? Fetch(CancellationToken stopping)
+    private string? FetchWithRetries(CancellationToken stopping)
     {
         long startedAt = _lastContactAt = _lastProgressAt = options.Clock.GetTimestamp();
         while (true)
@@ -74,37 +74,37 @@ internal sealed class SnapshotFetcher(
         }
     }
 
-    private AttemptResult FetchOnce(CancellationToken stopping)
+    private FetchAttemptResult FetchOnce(CancellationToken stopping)
     {
         if (addressOf(request.From) is not { } address)
-            return new AttemptResult(IsFinal: true, $"member {request.From} is not a peer");
+            return new FetchAttemptResult(IsFinal: true, $"member {request.From} is not a peer");
         try
         {
             (PeerConnection? connection, string reason) = connector.Connect(request.From, address, ConnectionPurpose.Snapshot, stopping);
             if (connection is null)
-                return new AttemptResult(IsFinal: false, reason, IsUnreachable: true);
+                return new FetchAttemptResult(IsFinal: false, reason, IsUnreachable: true);
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("the fetch was cancelled"), connection);
             _lastContactAt = options.Clock.GetTimestamp();
-            connection.SetReceiveCallback(CreateIdleCheck(connection, address, stopping));
+            connection.SetReceivePollCallback(CreateSenderLivenessCheck(connection, address, stopping));
             return Receive(connection);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
             stopping.ThrowIfCancellationRequested();
-            return new AttemptResult(IsFinal: false, e.Message, IsUnreachable: e.Message == UnresponsiveReason);
+            return new FetchAttemptResult(IsFinal: false, e.Message, IsUnreachable: e.Message == UnresponsiveReason);
         }
     }
 
     // A silent sender may be reading its disk. A second connection distinguishes that from a frozen or dead process.
-    private Action CreateIdleCheck(PeerConnection connection, EndPoint address, CancellationToken stopping)
+    private Action CreateSenderLivenessCheck(PeerConnection connection, EndPoint address, CancellationToken stopping)
     {
         TimeSpan idleTimeAtLastProbe = TimeSpan.Zero;
         bool hasProbeFailed = false;
         return () =>
         {
-            TimeSpan idleTime = connection.IdleTime;
+            TimeSpan idleTime = connection.TimeSinceLastReceive;
             if (idleTime == TimeSpan.Zero)
             {
                 (idleTimeAtLastProbe, hasProbeFailed, _lastContactAt) = (idleTime, false, options.Clock.GetTimestamp());
@@ -121,12 +121,12 @@ internal sealed class SnapshotFetcher(
         };
     }
 
-    private AttemptResult Receive(PeerConnection connection)
+    private FetchAttemptResult Receive(PeerConnection connection)
     {
-        using ConnectionDeadline deadline = new(options.Clock, connection, _stallTimeout, "it sends nothing");
+        using ConnectionDeadlineTimer deadline = new(options.Clock, connection, _stallTimeout, "it sends nothing");
         deadline.Start();
-        FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.SnapshotRequest, new SnapshotRequest(group, request.AtLeast, _receivedPrefix, _checksum).Encode());
+        OutgoingFrameBuffer frames = new(connection.Format);
+        frames.AddFrame(FrameKind.SnapshotRequest, new SnapshotRequest(group, request.AtLeast, _receivedPrefix, _runningChecksum).Encode());
         connection.Send(frames.WrittenMemory.Span);
         _hasReceivedHeader = false;
         do
@@ -135,31 +135,31 @@ internal sealed class SnapshotFetcher(
             deadline.Stop();
             ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
             long length = unreadBytes.Length;
-            AttemptResult? outcome = HandleFrames(ref unreadBytes, connection.Format);
+            FetchAttemptResult? outcome = HandleFrames(ref unreadBytes, connection.Format);
             connection.ReceiveBuffer.Consume(length - unreadBytes.Length);
             if (outcome is { } result)
             {
-                if (result == AttemptResult.Success)
-                    SendDone(connection);
+                if (result == FetchAttemptResult.Success)
+                    SendReceiptConfirmation(connection);
                 return result;
             }
             deadline.Start();
         }
-        while (connection.Receive());
-        return new AttemptResult(IsFinal: false, FrameReader.Describe(FrameStatus.NeedMore));
+        while (connection.TryReceiveMoreBytes());
+        return new FetchAttemptResult(IsFinal: false, FrameReader.Describe(FrameReadStatus.NeedMore));
     }
 
     // Returns null if more data is needed. The sink's exceptions end the fetch, and must not be mistaken for connection errors.
-    private AttemptResult? HandleFrames(ref ReadOnlySequence<byte> buffer, WireFormat format)
+    private FetchAttemptResult? HandleFrames(ref ReadOnlySequence<byte> buffer, WireFormat format)
     {
         while (true)
         {
-            FrameStatus status =
-                Frame.TryRead(ref buffer, format, SnapshotTransferHeader.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body);
-            if (status == FrameStatus.NeedMore)
+            FrameReadStatus status =
+                PeerFrameCodec.TryRead(ref buffer, format, SnapshotTransferHeader.BodyBytesMax, out FrameKind kind, out ReadOnlySequence<byte> body);
+            if (status == FrameReadStatus.NeedMore)
                 return null;
-            if (status != FrameStatus.Done)
-                return new AttemptResult(IsFinal: false, FrameReader.Describe(status));
+            if (status != FrameReadStatus.Done)
+                return new FetchAttemptResult(IsFinal: false, FrameReader.Describe(status));
             try
             {
                 if (HandleFrame(kind, body) is { } result)
@@ -167,12 +167,12 @@ internal sealed class SnapshotFetcher(
             }
             catch (Exception e)
             {
-                return new AttemptResult(IsFinal: true, e.Message);
+                return new FetchAttemptResult(IsFinal: true, e.Message);
             }
         }
     }
 
-    private AttemptResult? HandleFrame(FrameKind kind, in ReadOnlySequence<byte> body)
+    private FetchAttemptResult? HandleFrame(FrameKind kind, in ReadOnlySequence<byte> body)
     {
         switch (kind)
         {
@@ -180,32 +180,33 @@ internal sealed class SnapshotFetcher(
                 && IsAcceptable(header):
                 HandleHeader(header);
                 return null;
-            case FrameKind.SnapshotChunk when _hasReceivedHeader && SnapshotChunkCodec.DecodeAtOffset(body, _receivedPrefix.Bytes) is { } chunk:
-                Write(chunk);
+            case FrameKind.SnapshotChunk when _hasReceivedHeader
+                && SnapshotChunkCodec.DecodeIfOffsetMatches(body, _receivedPrefix.Bytes) is { } chunk:
+                WriteChunkToSink(chunk);
                 return null;
             case FrameKind.SnapshotEnd when _hasReceivedHeader && SnapshotTransferTrailer.Decode(body.ToArray()) is { } trailer:
                 return HandleTrailer(trailer);
             case FrameKind.Refusal:
-                return new AttemptResult(IsFinal: true, $"member {request.From} refused: {Encoding.UTF8.GetString(body)}");
+                return new FetchAttemptResult(IsFinal: true, $"member {request.From} refused: {Encoding.UTF8.GetString(body)}");
             default:
-                return new AttemptResult(IsFinal: false, FrameReader.Describe(FrameStatus.Malformed));
+                return new FetchAttemptResult(IsFinal: false, FrameReader.Describe(FrameReadStatus.Malformed));
         }
     }
 
-    private AttemptResult HandleTrailer(SnapshotTransferTrailer trailer)
+    private FetchAttemptResult HandleTrailer(SnapshotTransferTrailer trailer)
     {
-        if (trailer.Length != _receivedPrefix.Bytes || trailer.Checksum != _checksum)
-            return new AttemptResult(IsFinal: true, $"the checksum of the state from member {request.From} does not match");
+        if (trailer.Length != _receivedPrefix.Bytes || trailer.Checksum != _runningChecksum)
+            return new FetchAttemptResult(IsFinal: true, $"the checksum of the state from member {request.From} does not match");
         sink.Complete();
         timeouts.OnCompleted(group);
-        return AttemptResult.Success;
+        return FetchAttemptResult.Success;
     }
 
     // Lets the sender close the snapshot now instead of after a timeout.
-    private static void SendDone(PeerConnection connection)
+    private static void SendReceiptConfirmation(PeerConnection connection)
     {
-        FrameBuffer doneFrame = new(connection.Format);
-        doneFrame.Add(FrameKind.SnapshotDone, []);
+        OutgoingFrameBuffer doneFrame = new(connection.Format);
+        doneFrame.AddFrame(FrameKind.SnapshotDone, []);
         try
         {
             connection.Send(doneFrame.WrittenMemory.Span);
@@ -217,23 +218,23 @@ internal sealed class SnapshotFetcher(
     }
 
     private bool IsAcceptable(SnapshotTransferHeader header) => header.Description.Position.Index >= request.AtLeast.Index
-        && (header.Offset == 0 || (header.Offset == _receivedPrefix.Bytes && header.Description.Id == _receivedPrefix.Id));
+        && (header.StartOffset == 0 || (header.StartOffset == _receivedPrefix.Bytes && header.Description.Id == _receivedPrefix.Id));
 
     private void HandleHeader(SnapshotTransferHeader header)
     {
-        sink.Begin(header.Description, header.Offset);
+        sink.Begin(header.Description, header.StartOffset);
         _hasReceivedHeader = true;
-        if (header.Offset == 0)
-            _checksum = 0;
-        _receivedPrefix = new SnapshotHolding(header.Description.Id, header.Offset);
+        if (header.StartOffset == 0)
+            _runningChecksum = 0;
+        _receivedPrefix = new SnapshotHolding(header.Description.Id, header.StartOffset);
     }
 
-    private void Write(in ReadOnlySequence<byte> chunk)
+    private void WriteChunkToSink(in ReadOnlySequence<byte> chunk)
     {
         foreach (ReadOnlyMemory<byte> part in chunk)
         {
             sink.Write(_receivedPrefix.Bytes, part.Span);
-            _checksum = Crc32C.Compute(_checksum, part.Span);
+            _runningChecksum = Crc32C.Compute(_runningChecksum, part.Span);
             _receivedPrefix = _receivedPrefix with { Bytes = _receivedPrefix.Bytes + part.Length };
         }
         _lastProgressAt = options.Clock.GetTimestamp();
@@ -245,21 +246,21 @@ internal sealed class SnapshotFetcher(
         if (sink.Held is not { } receivedPrefix)
             return;
         // Round down to whole chunks, because the sender has checksums only at chunk boundaries.
-        receivedPrefix = receivedPrefix with { Bytes = receivedPrefix.Bytes / SnapshotChunkCodec.BytesMax * SnapshotChunkCodec.BytesMax };
-        byte[] bytes = new byte[SnapshotChunkCodec.BytesMax];
+        receivedPrefix = receivedPrefix with { Bytes = receivedPrefix.Bytes / SnapshotChunkCodec.ChunkBytesMax * SnapshotChunkCodec.ChunkBytesMax };
+        byte[] bytes = new byte[SnapshotChunkCodec.ChunkBytesMax];
         for (long offset = 0; offset < receivedPrefix.Bytes;)
         {
             Span<byte> part = bytes.AsSpan(0, (int)Math.Min(bytes.Length, receivedPrefix.Bytes - offset));
             sink.ReadBack(offset, part);
-            _checksum = Crc32C.Compute(_checksum, part);
+            _runningChecksum = Crc32C.Compute(_runningChecksum, part);
             offset += part.Length;
         }
         _receivedPrefix = receivedPrefix;
     }
 
     // How one connection ended: whether the fetch is over, and the reason, which is null on success.
-    private readonly record struct AttemptResult(bool IsFinal, string? Reason, bool IsUnreachable = false)
+    private readonly record struct FetchAttemptResult(bool IsFinal, string? Reason, bool IsUnreachable = false)
     {
-        public static AttemptResult Success => new(IsFinal: true, null);
+        public static FetchAttemptResult Success => new(IsFinal: true, null);
     }
 }

@@ -7,19 +7,19 @@ namespace RaftKv.Node.Transport;
 internal sealed class SnapshotServer : IDisposable
 {
     // At least this many bytes must be sent within each stall timeout.
-    private const int BytesPerDeadline = 64 * 1024;
+    private const int BytesPerStallTimeoutMin = 64 * 1024;
 
     private const string StalledReason = "it did not read the state that it requested";
 
     private readonly TcpTransportOptions _options;
     private readonly SnapshotSessionRegistry? _registry;
     private readonly ByteRateLimiter _rateLimiter;
-    private readonly StallTimeoutTracker _timeouts;
+    private readonly SnapshotStallTimeoutTracker _timeouts;
 
     public SnapshotServer(TcpTransportOptions options)
     {
         _options = options;
-        _timeouts = new StallTimeoutTracker(options.SnapshotStallTimeout);
+        _timeouts = new SnapshotStallTimeoutTracker(options.SnapshotStallTimeout);
         _rateLimiter = new ByteRateLimiter(options.SnapshotBytesPerSecondMax, options.Clock);
         if (options.Snapshots is { } source)
             _registry = new SnapshotSessionRegistry(source, options);
@@ -28,13 +28,13 @@ internal sealed class SnapshotServer : IDisposable
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     public string Serve(PeerConnection connection, NodeId peer, CancellationToken stopping)
     {
-        using ConnectionDeadline deadline = new(_options.Clock, connection, _options.SnapshotStallTimeout, StalledReason);
+        using ConnectionDeadlineTimer deadline = new(_options.Clock, connection, _options.SnapshotStallTimeout, StalledReason);
         deadline.Start();
-        FrameStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
-        if (status != FrameStatus.Done)
+        FrameReadStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
+        if (status != FrameReadStatus.Done)
             return FrameReader.Describe(status);
         if (kind != FrameKind.SnapshotRequest || SnapshotRequest.Decode(body) is not { } request)
-            return FrameReader.Describe(FrameStatus.Malformed);
+            return FrameReader.Describe(FrameReadStatus.Malformed);
         deadline.Stop();
         return Serve(connection, peer, request, stopping);
     }
@@ -43,10 +43,10 @@ internal sealed class SnapshotServer : IDisposable
 
     private string Serve(PeerConnection connection, NodeId peer, SnapshotRequest request, CancellationToken stopping)
     {
-        SnapshotSession? session;
+        SnapshotSendSession? session;
         try
         {
-            session = _registry?.Open(peer, request, connection);
+            session = _registry?.ResumeOrOpen(peer, request, connection);
         }
         catch (Exception e)
         {
@@ -55,12 +55,12 @@ internal sealed class SnapshotServer : IDisposable
         }
         if (session is null)
             return Refuse(connection, $"there is no state here that includes {request.MinimumPosition}");
-        using ConnectionDeadline deadline = new(_options.Clock, connection, _timeouts.GetTimeout(request.Group), StalledReason);
+        using ConnectionDeadlineTimer deadline = new(_options.Clock, connection, _timeouts.GetTimeout(request.Group), StalledReason);
         try
         {
-            Send(connection, session, request, deadline, stopping);
-            FrameStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BytesMax, out FrameKind kind, out _);
-            if (status == FrameStatus.Done && kind == FrameKind.SnapshotDone)
+            SendSnapshot(connection, session, request, deadline, stopping);
+            FrameReadStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BodyBytesMax, out FrameKind kind, out _);
+            if (status == FrameReadStatus.Done && kind == FrameKind.SnapshotDone)
             {
                 _registry!.Close(peer, request.Group, connection);
                 _timeouts.OnCompleted(request.Group);
@@ -68,7 +68,7 @@ internal sealed class SnapshotServer : IDisposable
             else if (!stopping.IsCancellationRequested)
             {
                 deadline.Stop();
-                Verify(session, connection);
+                CheckLocalStateForDamage(session, connection);
             }
             return "";
         }
@@ -85,45 +85,45 @@ internal sealed class SnapshotServer : IDisposable
         }
     }
 
-    private void Send(
-        PeerConnection connection, SnapshotSession session, SnapshotRequest request, ConnectionDeadline deadline, CancellationToken stopping)
+    private void SendSnapshot(
+        PeerConnection connection, SnapshotSendSession session, SnapshotRequest request, ConnectionDeadlineTimer deadline, CancellationToken stopping)
     {
         long offset = session.GetResumeOffset(request.ReceivedPrefix, request.ReceivedChecksum);
         deadline.Start();
-        FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.SnapshotHeader, new SnapshotTransferHeader(session.Description, offset).Encode());
+        OutgoingFrameBuffer frames = new(connection.Format);
+        frames.AddFrame(FrameKind.SnapshotHeader, new SnapshotTransferHeader(session.Description, offset).Encode());
         connection.Send(frames.WrittenMemory.Span);
-        byte[] frame = new byte[SnapshotChunkCodec.PrefixBytes + SnapshotChunkCodec.BytesMax];
+        byte[] frame = new byte[SnapshotChunkCodec.HeaderAndOffsetBytes + SnapshotChunkCodec.ChunkBytesMax];
         while (true)
         {
             // Time spent reading and throttling does not count against the receiver.
             deadline.Stop();
-            int count = Read(session, connection, offset, frame.AsSpan(SnapshotChunkCodec.PrefixBytes));
+            int count = ReadChunk(session, connection, offset, frame.AsSpan(SnapshotChunkCodec.HeaderAndOffsetBytes));
             if (count == 0)
                 break;
-            if (_rateLimiter.Reserve(count) is var throttleDelay && throttleDelay > TimeSpan.Zero)
+            if (_rateLimiter.ReserveAndGetDelay(count) is var throttleDelay && throttleDelay > TimeSpan.Zero)
                 InterruptibleDelay.Wait(throttleDelay, _options.Clock, stopping);
-            Span<byte> chunkFrame = frame.AsSpan(0, SnapshotChunkCodec.PrefixBytes + count);
-            SnapshotChunkCodec.WritePrefix(chunkFrame, offset, connection.Format);
-            for (int frameOffset = 0; frameOffset < chunkFrame.Length; frameOffset += BytesPerDeadline)
+            Span<byte> chunkFrame = frame.AsSpan(0, SnapshotChunkCodec.HeaderAndOffsetBytes + count);
+            SnapshotChunkCodec.WriteHeaderAndOffset(chunkFrame, offset, connection.Format);
+            for (int frameOffset = 0; frameOffset < chunkFrame.Length; frameOffset += BytesPerStallTimeoutMin)
             {
                 deadline.Start();
-                connection.Send(chunkFrame[frameOffset..Math.Min(chunkFrame.Length, frameOffset + BytesPerDeadline)]);
+                connection.Send(chunkFrame[frameOffset..Math.Min(chunkFrame.Length, frameOffset + BytesPerStallTimeoutMin)]);
             }
             offset += count;
         }
         deadline.Start();
         frames.Clear();
-        frames.Add(FrameKind.SnapshotEnd, session.Trailer!.Value.Encode());
+        frames.AddFrame(FrameKind.SnapshotEnd, session.Trailer!.Value.Encode());
         connection.Send(frames.WrittenMemory.Span);
     }
 
     // Checks the local state for damage. Pages are sent unchecked, and the receiver closes the connection without a response if one is damaged.
-    private static void Verify(SnapshotSession session, PeerConnection owner)
+    private static void CheckLocalStateForDamage(SnapshotSendSession session, PeerConnection owner)
     {
         try
         {
-            session.Verify(owner);
+            session.CheckLocalStateForDamage(owner);
         }
         catch (Exception e)
         {
@@ -131,7 +131,7 @@ internal sealed class SnapshotServer : IDisposable
         }
     }
 
-    private static int Read(SnapshotSession session, PeerConnection owner, long offset, Span<byte> chunk)
+    private static int ReadChunk(SnapshotSendSession session, PeerConnection owner, long offset, Span<byte> chunk)
     {
         int? count;
         try

@@ -14,24 +14,24 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     /// The caller owns it until another connection of the same member requests it.
     /// </summary>
     /// <exception cref="SnapshotRefusedException">Too many snapshots are in use, or a later connection has taken over.</exception>
-    public SnapshotSession? Open(NodeId peer, SnapshotRequest request, object owner)
+    public SnapshotSendSession? ResumeOrOpen(NodeId peer, SnapshotRequest request, object owner)
     {
         (NodeId, GroupId) key = (peer, request.Group);
-        SnapshotSessionEntry entry = new(options.Clock.GetTimestamp()) { Owner = owner };
+        SnapshotSessionEntry entry = new(options.Clock.GetTimestamp()) { OwningConnection = owner };
         SnapshotSessionEntry? previousEntry;
         lock (_gate)
         {
-            if (_entries.TryGetValue(key, out previousEntry) && TakeOver(previousEntry, request, owner) is { } existingSession)
+            if (_entries.TryGetValue(key, out previousEntry) && TryReuseSession(previousEntry, request, owner) is { } existingSession)
                 return existingSession;
             if (previousEntry is null)
-                EnsureCapacity(entry);
+                EvictIdleSessionIfAtLimit(entry);
             _entries[key] = entry;
         }
         try
         {
             previousEntry?.Dispose();
             return source.Open(request.Group, request.MinimumPosition) is { } reader
-                ? AttachSession(entry, new SnapshotSession(reader), owner)
+                ? AttachSession(entry, new SnapshotSendSession(reader), owner)
                 : null;
         }
         finally
@@ -39,7 +39,7 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
             lock (_gate)
             {
                 // After a failure, a connection that waits for this slot replaces it.
-                if (entry.Session is null && entry.Owner == owner)
+                if (entry.Session is null && entry.OwningConnection == owner)
                     _entries.Remove(key);
                 entry.IsOpening = false;
                 Monitor.PulseAll(_gate);
@@ -52,9 +52,9 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     {
         lock (_gate)
         {
-            if (!_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) || entry.Owner != owner)
+            if (!_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) || entry.OwningConnection != owner)
                 return;
-            entry.Owner = null;
+            entry.OwningConnection = null;
             entry.ExpiryTimer?.Dispose();
             entry.ExpiryTimer = options.Clock.CreateTimer(
                 _ => Expire((peer, group), entry), null, options.SnapshotKeepTime, Timeout.InfiniteTimeSpan);
@@ -66,7 +66,7 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     {
         lock (_gate)
         {
-            if (_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) && entry.Owner == owner)
+            if (_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) && entry.OwningConnection == owner)
                 Remove((peer, group), entry);
         }
     }
@@ -83,32 +83,32 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
 
     private static void RequireOwner(SnapshotSessionEntry entry, object owner)
     {
-        if (entry.Owner != owner)
+        if (entry.OwningConnection != owner)
             throw new SnapshotRefusedException("another connection replaced this one");
     }
 
     // Returns the slot's snapshot if it suits the request. Only the latest connection waits for an opening, so a hung one collects no threads.
-    private SnapshotSession? TakeOver(SnapshotSessionEntry entry, SnapshotRequest request, object owner)
+    private SnapshotSendSession? TryReuseSession(SnapshotSessionEntry entry, SnapshotRequest request, object owner)
     {
         bool wasOpening = entry.IsOpening;
         entry.ExpiryTimer?.Dispose();
-        entry.Owner = owner;
+        entry.OwningConnection = owner;
         Monitor.PulseAll(_gate);
-        while (entry.IsOpening && entry.Owner == owner)
+        while (entry.IsOpening && entry.OwningConnection == owner)
             Monitor.Wait(_gate);
         RequireOwner(entry, owner);
-        entry.Session?.TakeOver(owner);
+        entry.Session?.ChangeOwner(owner);
         return entry.Session is { Description: var existingSnapshot } session && existingSnapshot.Position >= request.MinimumPosition
             && (wasOpening || (request.ReceivedPrefix.Bytes > 0 && existingSnapshot.Id == request.ReceivedPrefix.Id)) ? session : null;
     }
 
-    private SnapshotSession AttachSession(SnapshotSessionEntry entry, SnapshotSession session, object owner)
+    private SnapshotSendSession AttachSession(SnapshotSessionEntry entry, SnapshotSendSession session, object owner)
     {
         lock (_gate)
         {
             try
             {
-                EnsureCapacity(entry);
+                EvictIdleSessionIfAtLimit(entry);
             }
             catch
             {
@@ -117,7 +117,7 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
             }
             entry.Session = session;
             RequireOwner(entry, owner);
-            session.TakeOver(owner);
+            session.ChangeOwner(owner);
             return session;
         }
     }
@@ -126,14 +126,14 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     {
         lock (_gate)
         {
-            if (entry.Owner is null && _entries.TryGetValue(key, out SnapshotSessionEntry? currentEntry) && currentEntry == entry)
+            if (entry.OwningConnection is null && _entries.TryGetValue(key, out SnapshotSessionEntry? currentEntry) && currentEntry == entry)
                 Remove(key, entry);
         }
     }
 
     // At the limit, evicts a snapshot that is only waiting for its member to reconnect. A snapshot that is slow to open does not count until it is
     // open, because a few of them would otherwise stop the transfers of all groups.
-    private void EnsureCapacity(SnapshotSessionEntry newEntry)
+    private void EvictIdleSessionIfAtLimit(SnapshotSessionEntry newEntry)
     {
         bool CountsTowardLimit(SnapshotSessionEntry entry) =>
             entry != newEntry && (entry.Session is not null || options.Clock.GetElapsedTime(entry.CreatedAt) < options.SilenceTimeout);
@@ -141,7 +141,7 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
             return;
         foreach (((NodeId, GroupId) key, SnapshotSessionEntry entry) in _entries)
         {
-            if (entry.Owner is null)
+            if (entry.OwningConnection is null)
             {
                 Remove(key, entry);
                 return;
@@ -162,9 +162,9 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
 
         public bool IsOpening { get; set; } = true;
 
-        public SnapshotSession? Session { get; set; }
+        public SnapshotSendSession? Session { get; set; }
 
-        public object? Owner { get; set; }
+        public object? OwningConnection { get; set; }
 
         public ITimer? ExpiryTimer { get; set; }
 

@@ -6,32 +6,32 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>The body of <see cref="FrameKind.SnapshotHeader"/>: the snapshot's metadata and the starting offset.</summary>
 /// <param name="Description">The snapshot's metadata.</param>
-/// <param name="Offset">The offset of the first chunk.</param>
+/// <param name="StartOffset">The offset of the first chunk.</param>
 /// <remarks><code>identity: 8, term: 8, index: 8, length or -1: 8, offset: 8, the configuration to the end</code></remarks>
-internal sealed record SnapshotTransferHeader(SnapshotDescription Description, long Offset)
+internal sealed record SnapshotTransferHeader(SnapshotDescription Description, long StartOffset)
 {
     /// <summary>The longest body accepted, which fits a configuration of many thousands of members.</summary>
-    public const int BytesMax = 1024 * 1024;
+    public const int BodyBytesMax = 1024 * 1024;
 
-    private const int FixedBytes = 40;
+    private const int FixedFieldsBytes = 40;
 
     public byte[] Encode()
     {
         byte[] encodedConfiguration = ConfigurationCodec.Encode(Description.Configuration);
-        byte[] body = new byte[FixedBytes + encodedConfiguration.Length];
+        byte[] body = new byte[FixedFieldsBytes + encodedConfiguration.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, Description.Id);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), Description.Position.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(16), Description.Position.Index.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(24), Description.Length ?? -1);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), Offset);
-        encodedConfiguration.CopyTo(body.AsSpan(FixedBytes));
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), StartOffset);
+        encodedConfiguration.CopyTo(body.AsSpan(FixedFieldsBytes));
         return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static SnapshotTransferHeader? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedBytes || !ConfigurationCodec.TryDecode(body[FixedBytes..], out Configuration configuration))
+        if (body.Length < FixedFieldsBytes || !ConfigurationCodec.TryDecode(body[FixedFieldsBytes..], out Configuration configuration))
             return null;
         long term = BinaryPrimitives.ReadInt64LittleEndian(body[8..]);
         long index = BinaryPrimitives.ReadInt64LittleEndian(body[16..]);

@@ -20,15 +20,15 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     private readonly HostServices _host;
     private readonly ClusterConflictReporter _conflictReporter;
     private readonly PeerResolver _resolver;
-    private readonly PeerReport? _storedBootstrapProposal;
+    private readonly PeerDiscoveryReport? _storedBootstrapProposal;
 
     // Probes and lookups block, so each runs on a thread that exits afterwards.
     private readonly WorkerPool _threads;
-    private DiscoveryContext? _context;
+    private DiscoveryDependencies? _dependencies;
 
     // Null before Start and after Stop.
     private volatile PeerFinder? _finder;
-    private int _isTicking;
+    private int _isTickInProgress;
 
     /// <exception cref="Storage.StorageCorruptException">The node's binding file is damaged.</exception>
     public DiscoveryWorker(
@@ -40,65 +40,65 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             && listenEndPoint!.Address.Equals(IPAddress.IPv6Any);
         EndPoint? localAddress = options.Address
             ?? (listenEndPoint is null || StaticPeerSource.IsWildcard(listenEndPoint.Address) ? null : listenEndPoint);
-        Address = localAddress is null ? "" : MemberEndPoint.Format(localAddress);
-        _resolver = new PeerResolver(options.PeerSource ?? options.PeerList!, isDualStack ? null : listenEndPoint?.AddressFamily, host.Clock);
-        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContactTable.CountMax) { IdleThreadsMax = 0 };
+        AdvertisedAddress = localAddress is null ? "" : MemberEndPoint.Format(localAddress);
+        _resolver = new PeerResolver(options.PeerSource ?? options.ParsedPeers!, isDualStack ? null : listenEndPoint?.AddressFamily, host.Clock);
+        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContactTable.AddressCountMax) { IdleThreadsMax = 0 };
         _storedBootstrapProposal = BootstrapProposalFile.Read(directory);
     }
 
     /// <inheritdoc cref="PeerFinderOptions.Address"/>
-    public string Address { get; }
+    public string AdvertisedAddress { get; }
 
     /// <inheritdoc cref="PeerFinder.WaitReason"/>
     public string WaitReason => _finder?.WaitReason ?? "";
 
     RaftStatus IPeerFinderHost.Status => Group.Status.Raft;
 
-    bool IPeerFinderHost.IsRepairing => Group.Status is { IsRepairing: true } or { IsRebuilding: true };
+    bool IPeerFinderHost.IsRepairingStorage => Group.Status is { IsRepairing: true } or { IsRebuilding: true };
 
-    bool IPeerFinderHost.HasCommittedIdentity => _context!.HasCommittedIdentity();
+    bool IPeerFinderHost.IsClusterIdentityCommitted => _dependencies!.HasCommittedIdentity();
 
-    long IPeerFinderHost.Incarnation => _context!.GetIncarnation();
+    long IPeerFinderHost.Incarnation => _dependencies!.GetIncarnation();
 
-    private IHostedGroup Group => _context!.Group;
+    private IHostedGroup Group => _dependencies!.Group;
 
-    public void Start(DiscoveryContext context)
+    public void Start(DiscoveryDependencies dependencies)
     {
         PeerFinderOptions options = new()
         {
             Self = _options.NodeId,
-            RunId = ThreadScheduler.Instance.NextRandom(),
+            ProcessRunId = ThreadScheduler.Instance.NextRandom(),
             InitialVoterCount = _options.Voters,
             MayBootstrap = _options.MayFound,
-            ListedPeerCount = _options.PeerSource is null ? _options.PeerList!.Entries.Count : 0,
+            ConfiguredPeerCount = _options.PeerSource is null ? _options.ParsedPeers!.Entries.Count : 0,
             Zone = _options.Zone,
             PodOrdinal = PodOrdinalParser.Parse(Environment.MachineName),
-            SupportedFormats = _options.Formats,
-            ActivatesFormats = _options.ActivatesFormats,
-            Address = Address,
+            SupportedFormats = _options.SupportedLogFormats,
+            BootstrapsWithNewestFormat = _options.ActivatesFormats,
+            Address = AdvertisedAddress,
             IsAddressConfigured = _options.Address is not null,
             StoredProposalBinding = _storedBootstrapProposal,
         };
-        _context = context;
+        _dependencies = dependencies;
         _finder = new PeerFinder(options, this, new SplittableRandom((ulong)ThreadScheduler.Instance.NextRandom()));
-        WithFinder(static finder => finder.Step());
+        RunFinderUnderLock(static finder => finder.Step());
     }
 
     /// <summary>Called on the timer's thread, which must not block.</summary>
     public void Tick()
     {
-        if (_finder is not null && Interlocked.Exchange(ref _isTicking, 1) == 0)
+        if (_finder is not null && Interlocked.Exchange(ref _isTickInProgress, 1) == 0)
         {
-            _host.WorkThreads.Add(() =>
+            _host.WorkThreads.Enqueue(() =>
             {
-                WithFinder(static finder => finder.Tick());
-                Volatile.Write(ref _isTicking, 0);
+                RunFinderUnderLock(static finder => finder.Tick());
+                Volatile.Write(ref _isTickInProgress, 0);
             });
         }
     }
 
-    /// <inheritdoc cref="PeerFinder.Stop"/>
-    public void BeginStop() => WithFinder(static finder => finder.Stop());
+    /// <inheritdoc cref="PeerFinder.MarkStopping"/>
+    public void BeginStop() => RunFinderUnderLock(static finder => finder.MarkStopping());
 
     /// <summary>After this returns, no file is written and no probe is started. A hung lookup is abandoned on its thread.</summary>
     public void Stop()
@@ -110,27 +110,28 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     /// <inheritdoc cref="PeerFinder.OnUnknownPeerConnected"/>
     public void OnNonPeerConnected(NodeId node, EndPoint address) =>
-        WithFinder(finder => finder.OnUnknownPeerConnected(node, MemberEndPoint.Format(address)));
+        RunFinderUnderLock(finder => finder.OnUnknownPeerConnected(node, MemberEndPoint.Format(address)));
 
-    public PeerReport? RespondToProbe(PeerReport request, string ownAddress)
+    public PeerDiscoveryReport? RespondToProbe(PeerDiscoveryReport request, string ownAddress)
     {
-        PeerReport? response = null;
-        WithFinder(finder => response = finder.RespondToProbe(request, ownAddress));
+        PeerDiscoveryReport? response = null;
+        RunFinderUnderLock(finder => response = finder.RespondToProbe(request, ownAddress));
         return response;
     }
 
-    bool IPeerFinderHost.IsConnected(NodeId peer) => _context!.Transport.PeerFormats.ContainsKey(peer);
+    bool IPeerFinderHost.IsConnected(NodeId peer) => _dependencies!.Transport.PeerFormats.ContainsKey(peer);
 
-    void IPeerFinderHost.StartLookup() => _threads.Add(() =>
+    void IPeerFinderHost.StartDiscoveryLookup() => _threads.Enqueue(() =>
     {
-        (IReadOnlyList<string> addresses, string failure) = _resolver.Find(_context!.StoppingToken);
-        WithFinder(finder => finder.OnLookupCompleted(addresses, failure));
+        (IReadOnlyList<string> addresses, string failure) = _resolver.LookUpPeerAddresses(_dependencies!.StoppingToken);
+        RunFinderUnderLock(finder => finder.OnLookupCompleted(addresses, failure));
     });
 
-    void IPeerFinderHost.SendProbe(string address, PeerReport request) => _threads.Add(() =>
+    void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request) => _threads.Enqueue(() =>
     {
-        (PeerReport? response, string text) = _context!.Transport.ProbeProtocol.Probe(EndPointOf(address), request, _context.StoppingToken);
-        WithFinder(finder =>
+        (PeerDiscoveryReport? response, string text) = _dependencies!.Transport.ProbeProtocol.Probe(
+            EndPointOf(address), request, _dependencies.StoppingToken);
+        RunFinderUnderLock(finder =>
         {
             if (response is null)
                 finder.OnProbeFailed(address, text);
@@ -139,33 +140,34 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
         });
     });
 
-    void IPeerFinderHost.PersistProposalBinding(PeerReport report) => BootstrapProposalFile.Write(_directory, report);
+    void IPeerFinderHost.PersistProposalBinding(PeerDiscoveryReport report) => BootstrapProposalFile.Write(_directory, report);
 
-    void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Add(() => _context!.PostInput(new BootstrapInput(proposal)));
+    void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Enqueue(() => _dependencies!.PostInput(new BootstrapInput(proposal)));
 
     void IPeerFinderHost.SubmitChange(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
     {
         // A failure is safe to ignore: a replica that was not added asks again, and an unrecorded address is discovered again.
         Task changeTask = Group.ChangeMembershipAsync(change);
         await changeTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        WithFinder(finder => finder.OnChangeCompleted(changeTask.IsCompletedSuccessfully));
+        RunFinderUnderLock(finder => finder.OnMembershipChangeCompleted(changeTask.IsCompletedSuccessfully));
     });
 
-    void IPeerFinderHost.SetPeers(IReadOnlyDictionary<NodeId, string> peers) =>
-        _context!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => EndPointOf(peer.Value)));
+    void IPeerFinderHost.SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers) =>
+        _dependencies!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => EndPointOf(peer.Value)));
 
     void IPeerFinderHost.Log(DiscoveryLogKind kind, string message)
     {
         if (kind == DiscoveryLogKind.Decision)
-            DiscoveryLog.Decided(_host.Logger, _options.NodeId, message);
+            DiscoveryLogMessages.Decided(_host.Logger, _options.NodeId, message);
         else
-            DiscoveryLog.Waits(_host.Logger, _options.NodeId, message);
+            DiscoveryLogMessages.Waits(_host.Logger, _options.NodeId, message);
     }
 
-    void IPeerFinderHost.ReportClusterMismatch(PeerReport first, PeerReport other) => _conflictReporter.ReportClusterMismatch(first, other);
+    void IPeerFinderHost.ReportClusterMismatch(PeerDiscoveryReport first, PeerDiscoveryReport other) =>
+        _conflictReporter.ReportClusterMismatch(first, other);
 
-    void IPeerFinderHost.ReportDuplicateNodeId(PeerReport other) =>
-        _conflictReporter.ReportDuplicate($"the other one is at {other.Address}", wasFoundByProbe: true);
+    void IPeerFinderHost.ReportDuplicateNodeId(PeerDiscoveryReport other) =>
+        _conflictReporter.ReportDuplicateMemberId($"the other one is at {other.AdvertisedAddress}", wasFoundByProbe: true);
 
     private static EndPoint EndPointOf(string address) =>
         MemberEndPoint.TryParse(address, out EndPoint? endPoint)
@@ -173,7 +175,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             : throw new FormatException($"'{address}' is not a valid member address.");
 
     // An exception means that the binding could not be written, or a bug. It stops the node but not the process.
-    private void WithFinder(Action<PeerFinder> action)
+    private void RunFinderUnderLock(Action<PeerFinder> action)
     {
         lock (_lock)
         {
@@ -185,7 +187,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             catch (Exception e)
             {
                 _finder = null;
-                _host.WorkThreads.Add(() => _context!.PostInput(new FaultInput(StopReasons.From(e))));
+                _host.WorkThreads.Enqueue(() => _dependencies!.PostInput(new FaultInput(NodeErrorFactory.FromWorkerException(e))));
             }
         }
     }

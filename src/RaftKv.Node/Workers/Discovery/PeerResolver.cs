@@ -17,7 +17,7 @@ internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, Ti
 
     /// <summary>Looks up the peers' addresses. Never throws.</summary>
     /// <returns>The addresses, and a description of any failure that may have left the list incomplete (empty if none).</returns>
-    public (IReadOnlyList<string> Addresses, string Failure) Find(CancellationToken stopping)
+    public (IReadOnlyList<string> Addresses, string Failure) LookUpPeerAddresses(CancellationToken stopping)
     {
         using CancellationTokenSource timeout = new(LookupTimeout, time);
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);

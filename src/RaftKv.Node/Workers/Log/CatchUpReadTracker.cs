@@ -12,14 +12,14 @@ internal sealed class CatchUpReadTracker(CatchUpThrottle throttle)
     private readonly HashSet<LogIndex> _inFlightStartIndexes = [];
 
     /// <summary>Returns false if a read from the same index is already in flight.</summary>
-    public bool TryBegin(LogIndex startIndex)
+    public bool TryBeginRead(LogIndex startIndex)
     {
         lock (_lock)
             return _inFlightStartIndexes.Add(startIndex);
     }
 
     /// <summary>Completes when the throttle allows the entries to be sent.</summary>
-    public async ValueTask EndAsync(LogIndex startIndex, long bytes)
+    public async ValueTask ThrottleAndEndReadAsync(LogIndex startIndex, long bytes)
     {
         await throttle.ThrottleAsync(bytes).ConfigureAwait(true);
         lock (_lock)

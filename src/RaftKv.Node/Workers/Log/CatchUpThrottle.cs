@@ -9,7 +9,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
 {
     /// <summary>The allowed read rate, as a multiple of the live write rate.</summary>
-    public const int WriteRateMultiplier = 8;
+    public const int ReadToWriteRateRatio = 8;
 
     private static readonly TimeSpan WriteRateWindow = TimeSpan.FromSeconds(0.5);
 
@@ -29,7 +29,7 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
     }
 
     /// <summary>Accounts for bytes that were read, and returns how long to delay sending them.</summary>
-    public TimeSpan Reserve(long bytes)
+    public TimeSpan ReserveAndGetDelay(long bytes)
     {
         if (bytesPerSecondMin == 0)
             return TimeSpan.Zero;
@@ -37,16 +37,16 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
         {
             long now = time.GetTimestamp();
             UpdateWriteRate(now);
-            double allowedBytesPerSecond = Math.Max(bytesPerSecondMin, WriteRateMultiplier * _bytesWrittenPerSecond);
+            double allowedBytesPerSecond = Math.Max(bytesPerSecondMin, ReadToWriteRateRatio * _bytesWrittenPerSecond);
             _nextSendAllowedAt = Math.Max(_nextSendAllowedAt, now) + (long)(bytes / allowedBytesPerSecond * time.TimestampFrequency);
             return time.GetElapsedTime(now, _nextSendAllowedAt);
         }
     }
 
-    /// <summary>Waits for the delay that <see cref="Reserve"/> returns.</summary>
+    /// <summary>Waits for the delay that <see cref="ReserveAndGetDelay"/> returns.</summary>
     public ValueTask ThrottleAsync(long bytes)
     {
-        TimeSpan delay = Reserve(bytes);
+        TimeSpan delay = ReserveAndGetDelay(bytes);
         return delay > TimeSpan.Zero ? InterruptibleDelay.WaitAsync(delay, time, CancellationToken.None) : ValueTask.CompletedTask;
     }
 

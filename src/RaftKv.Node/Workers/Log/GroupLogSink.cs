@@ -12,12 +12,12 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>One group's interface to the shared log. The disk thread owns the Readys that are being written.</summary>
 internal sealed class GroupLogSink(
-    DiskWorker disk,
+    LogWriteWorker disk,
     EntryStore store,
     ITransport transport,
     LogReadLimiter readLimiter,
     CommitLatencyTracker timer,
-    StatusPublisher publisher,
+    NodeStatusPublisher publisher,
     Scheduler scheduler,
     Action<NodeInput> post) : ILogSink
 {
@@ -31,8 +31,8 @@ internal sealed class GroupLogSink(
     public void Persist(Ready ready)
     {
         TestHooks?.BeforePersist(ready);
-        timer.OnQueued(ready);
-        disk.Persist(this, ready);
+        timer.OnQueuedForDisk(ready);
+        disk.EnqueueWrite(this, ready);
     }
 
     public void Release(LogIndex through) => disk.Enqueue(this, () => post(new ReleasedInput(store.Release(through))));
@@ -90,10 +90,10 @@ internal sealed class GroupLogSink(
     // outstanding requests with every heartbeat.
     public void Read(LogRange range)
     {
-        bool isForPeer = IsForPeer(range);
-        if (!isForPeer || _catchUpReads.TryBegin(range.First))
+        bool isForPeer = IsCatchUpReadForPeer(range);
+        if (!isForPeer || _catchUpReads.TryBeginRead(range.First))
         {
-            readLimiter.Threads.Add(() => _ = ReadAsync(range, isForPeer));
+            readLimiter.Threads.Enqueue(() => _ = ReadAsync(range, isForPeer));
         }
     }
 
@@ -105,7 +105,7 @@ internal sealed class GroupLogSink(
         return _readyBatch.Count == 1;
     }
 
-    public void Stage(WalBatch batch) => store.Stage(_readyBatch, _stagedBatch = batch);
+    public void StageIntoWalBatch(WalBatch batch) => store.Stage(_readyBatch, _stagedBatch = batch);
 
     /// <summary>Sends the votes and acknowledgements that waited for the write to be durable.</summary>
     public void SendAfterPersist(ITransport transport)
@@ -119,7 +119,7 @@ internal sealed class GroupLogSink(
     }
 
     /// <summary>Notifies the driver that the write is durable and its messages have been sent.</summary>
-    public void OnWritten()
+    public void OnWriteDurable()
     {
         Invariant.Check(_stagedBatch is { IsDurable: true });
         _stagedBatch = null;
@@ -131,29 +131,29 @@ internal sealed class GroupLogSink(
     // A read error faults only this group.
     private async Task ReadAsync(LogRange range, bool isForPeer)
     {
-        await readLimiter.EnterAsync(isForPeer).ConfigureAwait(true);
+        await readLimiter.AcquireReadSlotAsync(isForPeer).ConfigureAwait(true);
         long bytes = 0;
         try
         {
             ReadOnlyMemory<Entry> entries = store.Read(range with { BytesMax = Math.Min(range.BytesMax, readLimiter.BytesPerRead) });
             bytes = BytesOf(entries.Span);
-            readLimiter.Reserve(bytes);
+            readLimiter.ReserveMemory(bytes);
             if (isForPeer)
-                await _catchUpReads.EndAsync(range.First, bytes).ConfigureAwait(true);
+                await _catchUpReads.ThrottleAndEndReadAsync(range.First, bytes).ConfigureAwait(true);
             post(new LogReadInput(range, entries));
         }
         catch (Exception e)
         {
-            post(new FaultInput(StopReasons.From(e)));
+            post(new FaultInput(NodeErrorFactory.FromWorkerException(e)));
         }
         finally
         {
-            readLimiter.Leave(isForPeer, bytes);
+            readLimiter.ReleaseSlotAndMemory(isForPeer, bytes);
         }
     }
 
     // A leader reads entries that it has already applied only to send them to peers.
-    private bool IsForPeer(LogRange range) => publisher.Status is { Raft.Role: Role.Leader } status && range.First <= status.Applied;
+    private bool IsCatchUpReadForPeer(LogRange range) => publisher.Status is { Raft.Role: Role.Leader } status && range.First <= status.Applied;
 
     private static long BytesOf(ReadOnlySpan<Entry> entries)
     {

@@ -37,13 +37,13 @@ internal sealed class LogReadLimiter
     public long BytesPerRead { get; }
 
     /// <summary>Completes when a read may begin.</summary>
-    public Task EnterAsync(bool isForPeer) => GetSemaphore(isForPeer).WaitAsync();
+    public Task AcquireReadSlotAsync(bool isForPeer) => GetSemaphore(isForPeer).WaitAsync();
 
     /// <summary>Accounts for the bytes that an admitted read holds.</summary>
-    public void Reserve(long bytes) => _memoryQuota.Reserve(bytes);
+    public void ReserveMemory(long bytes) => _memoryQuota.ReserveIgnoringLimit(bytes);
 
     /// <summary>Releases a read's bytes and its slot.</summary>
-    public void Leave(bool isForPeer, long bytes)
+    public void ReleaseSlotAndMemory(bool isForPeer, long bytes)
     {
         _memoryQuota.Release(bytes);
         GetSemaphore(isForPeer).Release();

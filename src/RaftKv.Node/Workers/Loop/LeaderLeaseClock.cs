@@ -7,17 +7,17 @@ namespace RaftKv.Node.Workers;
 internal sealed class LeaderLeaseClock(TimeProvider time, TimeSpan tickInterval)
 {
     private long _startedAt = time.GetTimestamp();
-    private long _takenTicks;
+    private long _ticksAlreadyReported;
 
     /// <summary>Resets the clock while this member is not the leader, because that time is not part of any lease.</summary>
-    public void Restart() => (_startedAt, _takenTicks) = (time.GetTimestamp(), 0);
+    public void Restart() => (_startedAt, _ticksAlreadyReported) = (time.GetTimestamp(), 0);
 
     /// <summary>Returns the number of ticks that have become due since the last call.</summary>
     public long TakeElapsedTicks()
     {
         long elapsedTicks = time.GetElapsedTime(_startedAt).Ticks / tickInterval.Ticks;
-        long dueTicks = elapsedTicks - _takenTicks;
-        _takenTicks = elapsedTicks;
+        long dueTicks = elapsedTicks - _ticksAlreadyReported;
+        _ticksAlreadyReported = elapsedTicks;
         return dueTicks;
     }
 }

@@ -3,4 +3,4 @@ using RaftKv.Node.Driver;
 namespace RaftKv.Node.Workers;
 
 /// <summary>An input for a group. Without a group, messages go to the groups that they name, and other inputs go to every group.</summary>
-internal readonly record struct LoopInput(GroupRunner? Group, NodeInput Input);
+internal readonly record struct LoopInput(GroupDriverRunner? Group, NodeInput Input);

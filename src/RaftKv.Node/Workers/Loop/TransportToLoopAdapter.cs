@@ -9,7 +9,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Posts what the transport receives to the loop.</summary>
 internal sealed class TransportToLoopAdapter(
-    NodeLoop loop, Action<NodeId, EndPoint> onNonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> findGroup) : ITransportReceiver
+    NodeEventLoop loop, Action<NodeId, EndPoint> onNonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> findGroup) : ITransportReceiver
 {
     public LogFormatRange? Formats { get; init; }
 
@@ -29,7 +29,7 @@ internal sealed class TransportToLoopAdapter(
 
     public void DatagramHeard(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        if (ReportHeardInput.GroupOf(group) is { } reportGroup)
+        if (ReportHeardInput.GroupOfChannel(group) is { } reportGroup)
             loop.Post(reportGroup, new ReportHeardInput(from, datagram));
         else
             findGroup(group)?.DatagramReceived?.Invoke(from, datagram);

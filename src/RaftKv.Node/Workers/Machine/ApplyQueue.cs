@@ -18,7 +18,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class ApplyQueue : IApplySink
 {
     // Limits a batch, so that the first results of a long queue do not wait for the last.
-    private const int BatchPagesMax = 64;
+    private const int JobsPerBatchMax = 64;
 
     // Copying more takes longer than waking a thread.
     private const int InlineApplyBytesMax = 8 * 1024;
@@ -32,23 +32,23 @@ internal sealed class ApplyQueue : IApplySink
     private readonly NodeMetrics _metrics;
     private readonly CommitLatencyTracker _commitLatency;
     private readonly Action<NodeInput> _postInput;
-    private readonly WorkQueue<ApplyJob> _jobs;
+    private readonly SerialBatchQueue<ApplyJob> _jobs;
     private readonly FollowerApplyBatcher _batcher;
     private readonly List<ReadOnlyMemory<Entry>> _entryPages = [];
     private readonly StateDigestWorker? _digestWorker;
     private readonly DiskSpaceGuardedMachine? _diskSpaceGuard;
 
     // Each item is a caller that waits for the checkpoint, or null.
-    private readonly WorkQueue<TaskCompletionSource?>? _checkpointQueue;
+    private readonly SerialBatchQueue<TaskCompletionSource?>? _checkpointQueue;
 
     // Held while a checkpoint is written and reported, and while a snapshot is installed, so that a checkpoint of the old state is never reported
     // after the installation.
     private readonly Lock _checkpointLock = new();
-    private readonly Lock _installLock = new();
+    private readonly Lock _snapshotInstallLock = new();
     private readonly IncomingSnapshotManager? _incomingSnapshots;
-    private volatile MachinePositions _positions;
+    private volatile InitialAndDurablePositions _positions;
     private bool _isIdleWorkQueued;
-    private volatile bool _isHalted;
+    private volatile bool _isHaltedForRepair;
     private int _isCheckpointQueued;
     private readonly OptionalTimestamp _checkpointPostponedAt = new();
 
@@ -72,15 +72,15 @@ internal sealed class ApplyQueue : IApplySink
         _applier = applier;
         (_digestWorker, _diskSpaceGuard) = (digestWorker, diskSpaceGuard);
         _postInput = post;
-        _positions = new MachinePositions(machine.Applied, machine.Durable);
+        _positions = new InitialAndDurablePositions(machine.Applied, machine.Durable);
         _incomingSnapshots = machine is ISnapshotMachine snapshotMachine
             ? new IncomingSnapshotManager(snapshotMachine, host.WorkThreads, onError)
             : null;
-        _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, ProcessJobsAsync, onError);
+        _jobs = new SerialBatchQueue<ApplyJob>(host.ApplyThreads, ProcessJobsAsync, onError);
         // Does not use the host's clock, because an application's test may never advance it.
         _batcher = new FollowerApplyBatcher(host.Scheduler, machine as IApplyHints, _jobs.Schedule);
         if (machine.CheckpointsBesideApply)
-            _checkpointQueue = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, onError);
+            _checkpointQueue = new SerialBatchQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, onError);
     }
 
     /// <summary>The state machine's position when it was opened or last replaced. Reading it does not call the state machine.</summary>
@@ -96,11 +96,11 @@ internal sealed class ApplyQueue : IApplySink
     public required Func<Exception, bool> IsRepairable { private get; init; }
 
     /// <summary>Whether a repairable exception has occurred. Entries are then dropped until a snapshot is installed.</summary>
-    public bool IsHalted => _isHalted;
+    public bool IsHaltedForRepair => _isHaltedForRepair;
 
     public async Task StopAsync()
     {
-        _batcher.Flush();
+        _batcher.ApplyDelayedEntriesNow();
         _batcher.Dispose();
         await _jobs.StopAsync().ConfigureAwait(true);
         if (_checkpointQueue is not null)
@@ -110,9 +110,9 @@ internal sealed class ApplyQueue : IApplySink
     }
 
     /// <summary>Runs an action on the caller's thread, while no snapshot is being installed.</summary>
-    public void RunUnderInstallLock(Action work)
+    public void RunUnderSnapshotInstallLock(Action work)
     {
-        lock (_installLock)
+        lock (_snapshotInstallLock)
             work();
     }
 
@@ -177,24 +177,25 @@ internal sealed class ApplyQueue : IApplySink
         lock (_checkpointLock)
         {
             // First, because the machine waits for its open slices before it replaces its state.
-            _digestWorker?.Discard();
+            _digestWorker?.DiscardSliceBeforeInstall();
             if (hasState)
-                RunUnderInstallLock(_incomingSnapshots!.Install);
-            _positions = new MachinePositions(_machine.Applied, _machine.Durable);
-            _isHalted = false;
+                RunUnderSnapshotInstallLock(_incomingSnapshots!.Install);
+            _positions = new InitialAndDurablePositions(_machine.Applied, _machine.Durable);
+            _isHaltedForRepair = false;
             _applier.GoOnAfter(position.Index, format);
             _postInput(new MachineInstalledInput(DurablePosition));
         }
     }));
 
     private bool CanApplyInline(Entry entry) =>
-        _machine is IApplyHints hints && entry.Kind == EntryKind.Command && CommandEnvelope.TryReadHeader(entry.Payload.Span, out _, out _, out _)
-        && hints.IsQuick(entry.Payload[CommandEnvelope.HeaderBytes..]);
+        _machine is IApplyHints hints && entry.Kind == EntryKind.Command
+            && CommandEnvelopeCodec.TryReadHeader(entry.Payload.Span, out _, out _, out _)
+        && hints.IsQuick(entry.Payload[CommandEnvelopeCodec.HeaderBytes..]);
 
     private void Add(ApplyJob job)
     {
         _jobs.Add(job);
-        _batcher.Flush();
+        _batcher.ApplyDelayedEntriesNow();
     }
 
     private async ValueTask ProcessJobsAsync(List<ApplyJob> jobs)
@@ -202,12 +203,12 @@ internal sealed class ApplyQueue : IApplySink
         foreach (ApplyJob job in jobs)
         {
             if (job.Work is null)
-                _entryPages.Add(job.Page);
-            if (job.Work is not null || _entryPages.Count == BatchPagesMax)
-                await ApplyPagesAsync().InPlace();
+                _entryPages.Add(job.Entries);
+            if (job.Work is not null || _entryPages.Count == JobsPerBatchMax)
+                await ApplyCollectedEntriesAsync().InPlace();
             job.Work?.Invoke();
         }
-        await ApplyPagesAsync().InPlace();
+        await ApplyCollectedEntriesAsync().InPlace();
         if (_jobs.QueueLength > 0 || _isIdleWorkQueued || !RunIdleStep())
             return;
         _isIdleWorkQueued = true;
@@ -218,11 +219,11 @@ internal sealed class ApplyQueue : IApplySink
     {
         try
         {
-            return !_isHalted && _machine.Idle();
+            return !_isHaltedForRepair && _machine.Idle();
         }
         catch (Exception e) when (IsRepairable(e))
         {
-            _isHalted = true;
+            _isHaltedForRepair = true;
             return false;
         }
     }
@@ -234,17 +235,17 @@ internal sealed class ApplyQueue : IApplySink
             RequestCheckpoint();
     }
 
-    private async ValueTask ApplyPagesAsync()
+    private async ValueTask ApplyCollectedEntriesAsync()
     {
         if (_entryPages.Count == 0)
             return;
         long startTimestamp = _metrics.GetStartTimestamp();
         AppliedInput? appliedInput = null;
-        for (bool isRetry = false; appliedInput is null && !_isHalted; isRetry = true)
+        for (bool isRetry = false; appliedInput is null && !_isHaltedForRepair; isRetry = true)
         {
             try
             {
-                appliedInput = isRetry ? _applier.Resume(_entryPages) : _applier.Apply(_entryPages);
+                appliedInput = isRetry ? _applier.ResumeAfterRejectedBatch(_entryPages) : _applier.Apply(_entryPages);
             }
             catch (RaftKvException e) when (e.InnerException is StorageFullException diskFullError && _diskSpaceGuard is { IsStopping: false })
             {
@@ -252,7 +253,7 @@ internal sealed class ApplyQueue : IApplySink
             }
             catch (Exception e) when (IsRepairable(e))
             {
-                _isHalted = true;
+                _isHaltedForRepair = true;
                 _applier.DiscardBatch();
             }
         }
@@ -290,7 +291,7 @@ internal sealed class ApplyQueue : IApplySink
         catch (StorageFullException e)
         {
             // The previous checkpoint is intact. The log still has all later entries, and is retained for longer.
-            _checkpointPostponedAt.Set(_host.Clock);
+            _checkpointPostponedAt.SetToNow(_host.Clock);
             NodeLog.CheckpointPutOff(_host.Logger, e.Message);
         }
         Volatile.Write(ref _isCheckpointQueued, 0);
@@ -298,8 +299,8 @@ internal sealed class ApplyQueue : IApplySink
 
     private bool IsCheckpointPostponed => _checkpointPostponedAt.Elapsed(_host.Clock) < CheckpointRetryDelay;
 
-    private sealed record MachinePositions(LogPosition InitialPosition, LogPosition DurablePosition);
+    private sealed record InitialAndDurablePositions(LogPosition InitialPosition, LogPosition DurablePosition);
 
     // A page of entries, or other work that runs after the pages queued before it.
-    private readonly record struct ApplyJob(ReadOnlyMemory<Entry> Page, Action? Work);
+    private readonly record struct ApplyJob(ReadOnlyMemory<Entry> Entries, Action? Work);
 }

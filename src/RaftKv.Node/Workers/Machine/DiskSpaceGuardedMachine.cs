@@ -15,7 +15,7 @@ internal sealed class DiskSpaceGuardedMachine(
     ISpaceAwareMachine machine, HostServices host, Action<Action> runBetweenBatches, Action requestCheckpoint)
     : IStateMachine, IDisposable
 {
-    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan DiskSpaceCheckInterval = TimeSpan.FromSeconds(0.5);
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopCancellation = new();
@@ -54,7 +54,7 @@ internal sealed class DiskSpaceGuardedMachine(
         ReportShortage(diskFullError.Message);
         requestCheckpoint();
         _isWaitingForSpace = true;
-        return host.ApplyThreads.PauseAsync(CheckInterval, host.Clock, _stopCancellation.Token);
+        return host.ApplyThreads.PauseAsync(DiskSpaceCheckInterval, host.Clock, _stopCancellation.Token);
     }
 
     public void Checkpoint() => machine.Checkpoint();
@@ -98,7 +98,7 @@ internal sealed class DiskSpaceGuardedMachine(
         {
             _timer?.Dispose();
             _timer = IsStopping ? null : host.Clock.CreateTimer(
-                static state => ((DiskSpaceGuardedMachine)state!).ReclaimDiskSpace(), this, CheckInterval, Timeout.InfiniteTimeSpan);
+                static state => ((DiskSpaceGuardedMachine)state!).ReclaimDiskSpace(), this, DiskSpaceCheckInterval, Timeout.InfiniteTimeSpan);
         }
     }
 
@@ -107,6 +107,6 @@ internal sealed class DiskSpaceGuardedMachine(
         if (_isLowOnSpace == reason is not null)
             return;
         _isLowOnSpace = reason is not null;
-        host.ReportSpaceShortage(reason);
+        host.LogDiskSpaceChange(reason);
     }
 }

@@ -19,7 +19,7 @@ internal sealed class FollowerApplyBatcher : IDisposable
     /// <summary>The batch size beyond which waiting gains nothing.</summary>
     public const int BatchBytesMax = 64 * 1024;
 
-    private static readonly TimeSpan BurstGapMax = DelayMax / 4;
+    private static readonly TimeSpan GapWithinBurstMax = DelayMax / 4;
 
     private readonly TimeProvider _clock;
     private readonly IApplyHints? _applyHints;
@@ -27,10 +27,10 @@ internal sealed class FollowerApplyBatcher : IDisposable
     private readonly ITimer _timer;
 
     // 1 while the queue has work but no thread. The caller that resets it must schedule the queue.
-    private int _isDelayed;
+    private int _isApplyDelayed;
 
     // Owned by the loop.
-    private long? _queuedAt;
+    private long? _entriesQueuedAt;
     private long? _stateLastReadAt;
     private long _batchBytes;
     private bool _isNewBatch;
@@ -43,7 +43,8 @@ internal sealed class FollowerApplyBatcher : IDisposable
     public FollowerApplyBatcher(TimeProvider clock, IApplyHints? machine, Action scheduleApply)
     {
         (_clock, _applyHints, _scheduleApply) = (clock, machine, scheduleApply);
-        _timer = clock.CreateTimer(static delay => ((FollowerApplyBatcher)delay!).Flush(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = clock.CreateTimer(
+            static delay => ((FollowerApplyBatcher)delay!).ApplyDelayedEntriesNow(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Records entries that the loop has queued. The loop then calls <see cref="TryClaimDueBatch"/>.</summary>
@@ -54,13 +55,13 @@ internal sealed class FollowerApplyBatcher : IDisposable
         if (needsThread)
         {
             (_isNewBatch, _batchBytes) = (true, 0);
-            Volatile.Write(ref _isDelayed, 1);
+            Volatile.Write(ref _isApplyDelayed, 1);
         }
         long now = _clock.GetTimestamp();
         if (_applyHints?.TakeObserved() != false)
             _stateLastReadAt = now;
-        _mayDelay = !IsWithin(_stateLastReadAt, NoDelayAfterReadPeriod, now) && IsWithin(_queuedAt, BurstGapMax, now);
-        (_queuedAt, _batchBytes) = (now, _batchBytes + bytes);
+        _mayDelay = !IsWithin(_stateLastReadAt, NoDelayAfterReadPeriod, now) && IsWithin(_entriesQueuedAt, GapWithinBurstMax, now);
+        (_entriesQueuedAt, _batchBytes) = (now, _batchBytes + bytes);
     }
 
     /// <summary>Whether the queued entries are due. If so, the caller must schedule the queue. The loop calls it after each round.</summary>
@@ -71,13 +72,13 @@ internal sealed class FollowerApplyBatcher : IDisposable
         if (_isNewBatch && !isDue)
             _timer.Change(DelayMax, Timeout.InfiniteTimeSpan);
         _isNewBatch = false;
-        return isDue && Interlocked.Exchange(ref _isDelayed, 0) == 1;
+        return isDue && Interlocked.Exchange(ref _isApplyDelayed, 0) == 1;
     }
 
     /// <summary>Ends the delay, so that waiting entries are applied now. Thread-safe.</summary>
-    public void Flush()
+    public void ApplyDelayedEntriesNow()
     {
-        if (Interlocked.Exchange(ref _isDelayed, 0) == 1)
+        if (Interlocked.Exchange(ref _isApplyDelayed, 0) == 1)
             _scheduleApply();
     }
 

@@ -12,7 +12,7 @@ internal sealed class IncomingSnapshotManager
 {
     private readonly ISnapshotMachine _machine;
     private readonly Action<Exception> _onError;
-    private readonly WorkQueue<IncomingSnapshotFetch> _newFetches;
+    private readonly SerialBatchQueue<IncomingSnapshotFetch> _newFetches;
 
     // Held during every call to the state machine. The loop never takes it.
     private readonly Lock _machineLock = new();
@@ -22,7 +22,7 @@ internal sealed class IncomingSnapshotManager
     public IncomingSnapshotManager(ISnapshotMachine machine, Executor threads, Action<Exception> onError)
     {
         (_machine, _onError) = (machine, onError);
-        _newFetches = new WorkQueue<IncomingSnapshotFetch>(threads, fetches => Prepare(fetches[^1]), onError);
+        _newFetches = new SerialBatchQueue<IncomingSnapshotFetch>(threads, fetches => SwitchReceiverToFetch(fetches[^1]), onError);
     }
 
     /// <summary>Abandons the current fetch, and returns the receiver of a new one. Does not call the state machine.</summary>
@@ -46,13 +46,13 @@ internal sealed class IncomingSnapshotManager
     }
 
     // Frees the files of the abandoned fetch, even if the new one never receives anything.
-    private void Prepare(IncomingSnapshotFetch fetch)
+    private void SwitchReceiverToFetch(IncomingSnapshotFetch fetch)
     {
         lock (_machineLock)
-            TryOpen(fetch);
+            TryOpenReceiver(fetch);
     }
 
-    private IMachineReceiver? TryOpen(IncomingSnapshotFetch fetch)
+    private IMachineReceiver? TryOpenReceiver(IncomingSnapshotFetch fetch)
     {
         if (_currentFetch != fetch)
             return null;
@@ -81,7 +81,7 @@ internal sealed class IncomingSnapshotManager
 
     private sealed class IncomingSnapshotFetch(IncomingSnapshotManager owner) : IMachineReceiver
     {
-        private IMachineReceiver Receiver => owner.TryOpen(this) ?? throw new OperationCanceledException("the fetch was cancelled");
+        private IMachineReceiver Receiver => owner.TryOpenReceiver(this) ?? throw new OperationCanceledException("the fetch was cancelled");
 
         public void Begin(long? length)
         {

@@ -10,10 +10,12 @@ namespace RaftKv.Node.Workers;
 /// that reads them may outlive the group.
 /// </summary>
 internal sealed class OutgoingSnapshotProvider(
-    ISnapshotMachine machine, HostServices host, ApplyQueue queue, StatusPublisher publisher, Action<NodeInput> post, Action<Exception> onError)
+    ISnapshotMachine machine, HostServices host, ApplyQueue queue, NodeStatusPublisher publisher, Action<NodeInput> post, Action<Exception> onError)
 {
-    private readonly WorkQueue<Action>? _backgroundOpenQueue =
-        machine.OpensBesideApply ? new WorkQueue<Action>(host.WorkThreads, opens => opens.ForEach(queue.RunUnderInstallLock), onError) : null;
+    private readonly SerialBatchQueue<Action>? _backgroundOpenQueue =
+        machine.OpensBesideApply
+            ? new SerialBatchQueue<Action>(host.WorkThreads, opens => opens.ForEach(queue.RunUnderSnapshotInstallLock), onError)
+            : null;
 
     private readonly Lock _lock = new();
     private readonly List<OutgoingSnapshotReader> _openSnapshots = [];

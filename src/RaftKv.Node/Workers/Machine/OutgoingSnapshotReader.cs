@@ -47,7 +47,7 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
         }
         finally
         {
-            Release();
+            ReleaseRef();
         }
     }
 
@@ -61,7 +61,7 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
         }
         finally
         {
-            Release();
+            ReleaseRef();
         }
     }
 
@@ -109,15 +109,15 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return false;
-        Release();
+        ReleaseRef();
         return true;
     }
 
     // The last user may be the loop or a timer, which must not run the state machine's code.
-    private void Release()
+    private void ReleaseRef()
     {
         if (Interlocked.Decrement(ref _refCount) == 0)
-            host.WorkThreads.Add(DisposeSnapshot);
+            host.WorkThreads.Enqueue(DisposeSnapshot);
     }
 
     private void DisposeSnapshot()

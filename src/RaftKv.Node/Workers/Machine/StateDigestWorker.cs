@@ -13,9 +13,9 @@ internal sealed class StateDigestWorker
 {
     private readonly IAttestedMachine _machine;
     private readonly Action<NodeInput> _postInput;
-    private readonly WorkQueue<bool> _jobs;
+    private readonly SerialBatchQueue<bool> _jobs;
     private readonly Lock _lock = new();
-    private OpenedSlice? _queuedSlice;
+    private StateSliceToDigest? _queuedSlice;
 
     // Counts snapshot installations. A slice that was opened before the latest one is discarded.
     private int _snapshotInstallCount;
@@ -24,19 +24,19 @@ internal sealed class StateDigestWorker
     {
         _machine = machine;
         _postInput = post;
-        _jobs = new WorkQueue<bool>(host.CheckpointThreads, _ => ComputeDigest(), onError);
+        _jobs = new SerialBatchQueue<bool>(host.CheckpointThreads, _ => ComputeDigest(), onError);
     }
 
     /// <summary>Opens a slice as of an entry. Called between two batches.</summary>
     public void OpenSlice(LogPosition position, ReadOnlyMemory<byte> sliceStart, int format)
     {
-        OpenedSlice openedSlice = new(position, sliceStart, _machine.OpenSlice(sliceStart, format), _snapshotInstallCount);
+        StateSliceToDigest openedSlice = new(position, sliceStart, _machine.OpenSlice(sliceStart, format), _snapshotInstallCount);
         Interlocked.Exchange(ref _queuedSlice, openedSlice)?.Slice.Dispose();
         _jobs.Add(true);
     }
 
     /// <summary>Called between two batches, before another member's state is installed. No digest of the current state is reported.</summary>
-    public void Discard()
+    public void DiscardSliceBeforeInstall()
     {
         lock (_lock)
             _snapshotInstallCount++;
@@ -63,7 +63,7 @@ internal sealed class StateDigestWorker
         }
     }
 
-    private static AttestedInput DigestSlice(OpenedSlice openedSlice)
+    private static AttestedInput DigestSlice(StateSliceToDigest openedSlice)
     {
         try
         {
@@ -75,5 +75,5 @@ internal sealed class StateDigestWorker
         }
     }
 
-    private sealed record OpenedSlice(LogPosition Position, ReadOnlyMemory<byte> SliceStart, IMachineSlice Slice, int InstallCountAtOpen);
+    private sealed record StateSliceToDigest(LogPosition Position, ReadOnlyMemory<byte> SliceStart, IMachineSlice Slice, int InstallCountAtOpen);
 }

@@ -13,7 +13,7 @@ internal sealed class StateMachineRunner
 {
     private readonly IStateMachine _machine;
     private readonly ILogSink _log;
-    private readonly StatusPublisher _publisher;
+    private readonly NodeStatusPublisher _publisher;
     private readonly Action<NodeInput> _postInput;
     private readonly StateDigestWorker? _digestWorker;
     private readonly ApplyQueue _queue;
@@ -28,22 +28,25 @@ internal sealed class StateMachineRunner
     /// <param name="timer">Is notified of committed entries.</param>
     /// <param name="post">Posts an input to the driver.</param>
     public StateMachineRunner(
-        IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusPublisher publisher, CommitLatencyTracker timer,
+        IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, NodeStatusPublisher publisher, CommitLatencyTracker timer,
         Action<NodeInput> post)
     {
         (_machine, _log, _publisher, _postInput) = (machine, log, publisher, post);
-        _digestWorker = machine is IAttestedMachine attestedMachine ? new StateDigestWorker(host, attestedMachine, post, Fail) : null;
+        _digestWorker = machine is IAttestedMachine attestedMachine ? new StateDigestWorker(host, attestedMachine, post, PostFault) : null;
         DiskSpaceGuard = machine is ISpaceAwareMachine spaceAwareMachine
             ? new DiskSpaceGuardedMachine(spaceAwareMachine, host, work => _queue!.RunBetweenBatches(work), () => _queue!.RequestCheckpoint())
             : null;
         IStateMachine wrappedMachine = options.TestHooks?.Intercept(DiskSpaceGuard ?? machine) ?? DiskSpaceGuard ?? machine;
         Applier = new CommandApplier(
-            wrappedMachine, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _digestWorker is { } digestWorker
+            wrappedMachine, options.NodeId, session: 0, machine.Applied.Index, options.SupportedLogFormats, _digestWorker is { } digestWorker
                 ? digestWorker.OpenSlice
                 : null);
-        _queue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpaceGuard, timer, post, FailMachine) { IsRepairable = IsRepairable };
+        _queue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpaceGuard, timer, post, OnStateMachineError)
+        {
+            IsRepairable = IsRepairable,
+        };
         _snapshotProvider = machine is ISnapshotMachine snapshotMachine
-            ? new OutgoingSnapshotProvider(snapshotMachine, host, _queue, publisher, post, Fail)
+            ? new OutgoingSnapshotProvider(snapshotMachine, host, _queue, publisher, post, PostFault)
             : null;
     }
 
@@ -59,11 +62,11 @@ internal sealed class StateMachineRunner
     /// <summary>Whether the state machine supports snapshots.</summary>
     public bool SupportsSnapshots => _machine is ISnapshotMachine;
 
-    /// <inheritdoc cref="IStoreStateMachine.Damage"/>
-    public StorageCorruptException? Damage => (_machine as IStoreStateMachine)?.Damage;
+    /// <inheritdoc cref="IStoreStateMachine.DetectedCorruption"/>
+    public StorageCorruptException? StateCorruptionError => (_machine as IStoreStateMachine)?.DetectedCorruption;
 
-    /// <inheritdoc cref="ApplyQueue.IsHalted"/>
-    public bool IsHalted => _queue.IsHalted;
+    /// <inheritdoc cref="ApplyQueue.IsHaltedForRepair"/>
+    public bool IsHaltedForRepair => _queue.IsHaltedForRepair;
 
     /// <summary>Applies the commands. It is reset for each new driver.</summary>
     public CommandApplier Applier { get; }
@@ -123,20 +126,20 @@ internal sealed class StateMachineRunner
         }
     }
 
-    private void Fail(Exception error) => _postInput(new FaultInput(StopReasons.From(error)));
+    private void PostFault(Exception error) => _postInput(new FaultInput(NodeErrorFactory.FromWorkerException(error)));
 
     // The driver finds the damage with its next tick, and rebuilds the state.
-    private bool IsRepairable(Exception error) => error.GetBaseException() is StorageCorruptException && Damage is not null
-        && RepairCoordinator.CanRebuild(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
+    private bool IsRepairable(Exception error) => error.GetBaseException() is StorageCorruptException && StateCorruptionError is not null
+        && RepairCoordinator.HasOtherVoterWithData(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
 
     // Marks a damaged state as untrusted, so that the next start fetches a snapshot, provided that another member stores data.
-    private void FailMachine(Exception error)
+    private void OnStateMachineError(Exception error)
     {
         Configuration members = _publisher.Status.Raft.Configuration;
         bool isDamaged = error.GetBaseException() is StorageCorruptException;
         bool hasOtherDataMembers = members.Members().Any(member => member != _publisher.Status.NodeId && !members.IsWitness(member));
         if (isDamaged && hasOtherDataMembers && SupportsSnapshots)
             _log.Distrust();
-        Fail(error);
+        PostFault(error);
     }
 }

@@ -18,9 +18,9 @@ namespace RaftKv.Node.Workers;
 /// Describes this member's data. Returns null while the data is being opened, because its revision would be too low then.
 /// </param>
 internal sealed class ClusterConflictReporter(
-    NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberDataSummary?> getLocalDataSummary)
+    NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberDataAgeAndRevision?> getLocalDataSummary)
 {
-    private const string Advice =
+    private const string ResolutionAdviceText =
         "back up both, decide which cluster holds the data that you need, and start the members of the other one with empty directories";
 
     // Bounds the memory that a sender with many node IDs can use. The cache of reports is cleared at this size.
@@ -30,7 +30,7 @@ internal sealed class ClusterConflictReporter(
     private static readonly TimeSpan ReportCacheDuration = TimeSpan.FromMinutes(10);
 
     // A refused member connects again every second, so a conflict that was not seen for this long is over.
-    private static readonly TimeSpan ConflictExpiry = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ConflictExpiryTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Finding, bool IsProbed, bool IsIntact), (long CreatedAt, string Report)> _reportCache = [];
@@ -38,25 +38,25 @@ internal sealed class ClusterConflictReporter(
 
     /// <summary>The report of an ongoing conflict, or null.</summary>
     public string? CurrentConflict =>
-        _lastConflict is { } lastConflict && time.GetElapsedTime(lastConflict.SeenAt) < ConflictExpiry ? lastConflict.Report : null;
+        _lastConflict is { } lastConflict && time.GetElapsedTime(lastConflict.SeenAt) < ConflictExpiryTimeout ? lastConflict.Report : null;
 
     /// <summary>The age and revision of this member's data.</summary>
-    public MemberDataSummary? LocalDataSummary => getLocalDataSummary();
+    public MemberDataAgeAndRevision? LocalDataAgeAndRevision => getLocalDataSummary();
 
     /// <summary>Reports a second cluster that a handshake has revealed, and returns the full report.</summary>
     /// <param name="member">The member of the other cluster.</param>
     /// <param name="mismatchText">The evidence.</param>
     /// <param name="other">The age and revision of that member's data, or null if its build does not send them.</param>
-    public string ReportClusterMismatch(NodeId member, string mismatchText, MemberDataSummary? other)
+    public string ReportClusterMismatch(NodeId member, string mismatchText, MemberDataAgeAndRevision? other)
     {
-        if (LocalDataSummary is not { } summary)
+        if (LocalDataAgeAndRevision is not { } summary)
             return mismatchText;
         string report = FormatComparison(mismatchText, Describe($"member {self}", summary), Describe($"member {member}", other));
         return Publish((mismatchText, IsProbed: false, IsIntact: other is not null), report, NodeLog.ClustersMet);
     }
 
     /// <inheritdoc cref="IPeerFinderHost.ReportClusterMismatch"/>
-    public void ReportClusterMismatch(PeerReport first, PeerReport other)
+    public void ReportClusterMismatch(PeerDiscoveryReport first, PeerDiscoveryReport other)
     {
         string mismatchText = IdentityConflictDetector.DescribeClusterMismatch(
             clusterId, (first.Node, first.ClusterIdentity), (other.Node, other.ClusterIdentity));
@@ -66,7 +66,7 @@ internal sealed class ClusterConflictReporter(
     /// <summary>Reports that another process uses this member's ID.</summary>
     /// <param name="location">What is known about the other process, as part of a sentence.</param>
     /// <param name="wasFoundByProbe">Whether a probe found it.</param>
-    public void ReportDuplicate(string location, bool wasFoundByProbe) => Publish(
+    public void ReportDuplicateMemberId(string location, bool wasFoundByProbe) => Publish(
         (location, wasFoundByProbe, IsIntact: true),
         $"two processes claim to be member {self}, and {location}. Settings or a data directory were copied, or two stores that ran alone have met; "
         + IdentityConflictDetector.DuplicateMemberAdvice,
@@ -74,7 +74,7 @@ internal sealed class ClusterConflictReporter(
 
     // The members are sorted, so that both sides report the same text.
     private static string FormatComparison(string mismatchText, params string[] members) =>
-        $"{mismatchText}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {Advice}";
+        $"{mismatchText}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {ResolutionAdviceText}";
 
     private string Publish((string Finding, bool IsProbed, bool IsIntact) key, string report, Action<ILogger, NodeId, string> log)
     {
@@ -82,24 +82,24 @@ internal sealed class ClusterConflictReporter(
         {
             if (_reportCache.TryGetValue(key, out (long CreatedAt, string Report) cachedReport)
                 && time.GetElapsedTime(cachedReport.CreatedAt) < ReportCacheDuration)
-                return MarkSeen(cachedReport.Report);
+                return SetCurrentConflict(cachedReport.Report);
             if (_reportCache.Count >= CachedReportsMax)
                 _reportCache.Clear();
             _reportCache[key] = (time.GetTimestamp(), report);
         }
         // Update the status first, so that a caller that reacts to the log entry finds the conflict there.
-        MarkSeen(report);
+        SetCurrentConflict(report);
         log(logger, self, report);
         return report;
     }
 
-    private string MarkSeen(string report) => (_lastConflict = new ConflictReport(report, time.GetTimestamp())).Report;
+    private string SetCurrentConflict(string report) => (_lastConflict = new ConflictReport(report, time.GetTimestamp())).Report;
 
-    private string Describe(PeerReport node) => Describe(
-        $"{PeerFormatter.FormatMember(node.Node, node.Address)} ({node.ClusterIdentity:x16})",
-        new MemberDataSummary(CreatedAtUnixSeconds: 0, node.LastLogPosition.Index.Value, IsRevision: false));
+    private string Describe(PeerDiscoveryReport node) => Describe(
+        $"{DiscoveryLogFormatter.FormatMember(node.Node, node.AdvertisedAddress)} ({node.ClusterIdentity:x16})",
+        new MemberDataAgeAndRevision(CreatedAtUnixSeconds: 0, node.LastLogPosition.Index.Value, IsRevision: false));
 
-    private string Describe(string member, MemberDataSummary? summary)
+    private string Describe(string member, MemberDataAgeAndRevision? summary)
     {
         if (summary is not { } dataSummary)
             return $"{member} does not report its age and revision";

@@ -14,27 +14,27 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     : IClusterIdentityTracker
 {
     // Release 4ad1ca47 recognizes RefusalCode.HasCluster by these words, so they must not change.
-    private const string HasClusterText = "holds the data of the cluster";
-    private const string NotOfThisClusterText = "has an empty data directory and does not belong to the cluster";
+    private const string HasClusterDataRefusalText = "holds the data of the cluster";
+    private const string EmptyNonMemberRefusalText = "has an empty data directory and does not belong to the cluster";
 
     private readonly Lock _lock = new();
-    private readonly SortedList<GroupId, LocalGroupInfo> _groups = [];
+    private readonly SortedList<GroupId, GroupConfigurationAndIdentity> _groups = [];
 
     // Includes removed members, because they must be able to connect to learn of their removal.
-    private readonly HashSet<(GroupId Group, MemberIncarnation Disk)> _incarnations = [];
+    private readonly HashSet<(GroupId Group, MemberIncarnation Disk)> _incarnationsEverAdmitted = [];
 
     // Members that have reported that they have a group's data, until the group's driver collects them.
     private readonly Dictionary<GroupId, HashSet<NodeId>> _membersWithData = [];
 
     // Initial members that accept connections but have not yet reported whether they have a group's data.
-    private readonly HashSet<NodeId> _awaitedMembers = [];
+    private readonly HashSet<NodeId> _membersWithPendingHandshake = [];
 
     public string? ExistingClusterMessage
     {
         get
         {
             lock (_lock)
-                return _groups.Values.Any(group => group.Incarnation != 0) ? $"member {self} {HasClusterText} {clusterId}" : null;
+                return _groups.Values.Any(group => group.Incarnation != 0) ? $"member {self} {HasClusterDataRefusalText} {clusterId}" : null;
         }
     }
 
@@ -47,7 +47,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         {
             _groups[group] = _groups.GetValueOrDefault(group) with { CurrentConfiguration = currentConfiguration };
             foreach (MemberIncarnation incarnation in currentConfiguration.Incarnations)
-                _incarnations.Add((group, incarnation));
+                _incarnationsEverAdmitted.Add((group, incarnation));
         }
     }
 
@@ -57,7 +57,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     /// <param name="incarnation">This member's incarnation in the group.</param>
     public void OnConfigurationCommitted(GroupId group, Configuration committedConfiguration, long incarnation)
     {
-        LocalGroupInfo previousInfo;
+        GroupConfigurationAndIdentity previousInfo;
         lock (_lock)
         {
             previousInfo = _groups.GetValueOrDefault(group);
@@ -68,7 +68,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     }
 
     /// <summary>Whether a committed configuration of a group has an identity.</summary>
-    public bool HasIdentity(GroupId group)
+    public bool HasCommittedIdentity(GroupId group)
     {
         lock (_lock)
             return _groups.GetValueOrDefault(group).Identity != 0;
@@ -98,7 +98,8 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             foreach (GroupId group in hasCluster ? _groups.Keys : identityInfo?.Groups.Select(reportedGroup => reportedGroup.Group) ?? [])
             {
                 // Only initial members need this, and only until they have committed data.
-                if (!_groups.TryGetValue(group, out LocalGroupInfo localGroup) || localGroup.Incarnation != 0 || !localGroup.HasMember(member))
+                if (!_groups.TryGetValue(group, out GroupConfigurationAndIdentity localGroup) || localGroup.Incarnation != 0
+                    || !localGroup.HasMember(member))
                     continue;
                 if (!_membersWithData.TryGetValue(group, out HashSet<NodeId>? membersWithData))
                     _membersWithData.Add(group, membersWithData = []);
@@ -107,35 +108,37 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
     }
 
-    /// <inheritdoc cref="Driver.NodeDriverOptions.IsAwaitingResponse"/>
-    public bool IsAwaitingResponse(NodeId member)
+    /// <inheritdoc cref="Driver.NodeDriverOptions.IsAwaitingHasDataReport"/>
+    public bool IsHandshakePending(NodeId member)
     {
         lock (_lock)
-            return _awaitedMembers.Contains(member);
+            return _membersWithPendingHandshake.Contains(member);
     }
 
-    public void SetAwaitingResponse(NodeId member, bool isAwaiting)
+    public void SetHandshakePending(NodeId member, bool isAwaiting)
     {
         lock (_lock)
         {
             if (isAwaiting && _groups.Values.Any(localGroup => localGroup.Incarnation == 0 && localGroup.HasMember(member)))
-                _awaitedMembers.Add(member);
+                _membersWithPendingHandshake.Add(member);
             else
-                _awaitedMembers.Remove(member);
+                _membersWithPendingHandshake.Remove(member);
         }
     }
 
-    public void ReportDuplicate(string details) => conflictReporter?.ReportDuplicate(details, wasFoundByProbe: false);
+    public void ReportDuplicateMemberId(string details) => conflictReporter?.ReportDuplicateMemberId(details, wasFoundByProbe: false);
 
-    public MemberIdentityInfo IdentityInfoFor(NodeId to)
+    public MemberIdentityInfo GetOwnIdentityToSend(NodeId to)
     {
         lock (_lock)
         {
-            GroupIdentityInfo[] summaryPseudoGroups = conflictReporter?.LocalDataSummary is { } summary ? [summary.ToPseudoGroup()] : [];
+            GroupIdentityInfo[] summaryPseudoGroups = conflictReporter?.LocalDataAgeAndRevision is { } summary
+                ? [summary.EncodeAsGroupIdentity()]
+                : [];
             GroupIdentityInfo[] groups =
             [
                 .. _groups.Where(pair => pair.Value.Incarnation != 0).OrderBy(pair => !pair.Value.HasMember(to)).Take(
-                    MemberIdentityInfo.GroupsMax - summaryPseudoGroups.Length)
+                    MemberIdentityInfo.GroupsPerHandshakeMax - summaryPseudoGroups.Length)
                     .Select(pair => new GroupIdentityInfo(pair.Key, pair.Value.Identity, pair.Value.Incarnation)),
             ];
             // Omit the history row if there are no groups, because a statement without rows means that the directory is empty.
@@ -154,7 +157,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
                 return allowsEmptyNonMember || AcceptsEmptyMember(member) ? null : DescribeEmptyMember(member);
             foreach (GroupIdentityInfo reportedGroup in identityInfo.Groups)
             {
-                if (!_groups.TryGetValue(reportedGroup.Group, out LocalGroupInfo localGroup) || localGroup.Identity == 0)
+                if (!_groups.TryGetValue(reportedGroup.Group, out GroupConfigurationAndIdentity localGroup) || localGroup.Identity == 0)
                     continue;
                 // One shared identity proves that the directories belong to the same cluster, whatever happened to other groups.
                 if (reportedGroup.Identity == localGroup.Identity)
@@ -168,19 +171,19 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
         return mismatch is null || conflictReporter is null
             ? mismatch
-            : conflictReporter.ReportClusterMismatch(member, mismatch, MemberDataSummary.Of(identityInfo));
+            : conflictReporter.ReportClusterMismatch(member, mismatch, MemberDataAgeAndRevision.FromIdentityInfo(identityInfo));
     }
 
     // Also accepts a member that is being added, which is recorded without an incarnation.
-    private bool IsKnownIncarnation(LocalGroupInfo localGroup, NodeId member, GroupIdentityInfo reportedGroup) =>
+    private bool IsKnownIncarnation(GroupConfigurationAndIdentity localGroup, NodeId member, GroupIdentityInfo reportedGroup) =>
         (localGroup.HasMember(member) && localGroup.CurrentConfiguration!.IncarnationOf(member) == 0)
-        || _incarnations.Contains((reportedGroup.Group, new MemberIncarnation(member, reportedGroup.Incarnation)));
+        || _incarnationsEverAdmitted.Contains((reportedGroup.Group, new MemberIncarnation(member, reportedGroup.Incarnation)));
 
     // Until an identity exists, any empty member is accepted: a late initial member cannot be distinguished from a member of another cluster.
     private bool AcceptsEmptyMember(NodeId member)
     {
         bool hasClusterIdentity = false;
-        foreach (LocalGroupInfo group in _groups.Values)
+        foreach (GroupConfigurationAndIdentity group in _groups.Values)
         {
             if (group.HasMember(member))
                 return true;
@@ -190,14 +193,14 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     }
 
     private string DescribeEmptyMember(NodeId member) =>
-        $"member {member} {NotOfThisClusterText} {clusterId} of member {self}; "
+        $"member {member} {EmptyNonMemberRefusalText} {clusterId} of member {self}; "
         + "add it with ClusterMembers.AddAsync, or start it with JoinThrough instead of Members";
 
     private string DescribeUnknownHistory(NodeId member, GroupId group) =>
         $"the data directory of member {member} holds a history of group {group} that is not known in the cluster {clusterId} of member {self}";
 
     // The current configuration, and the committed identity and incarnation. Disk is 0 until a configuration is committed.
-    private readonly record struct LocalGroupInfo(Configuration? CurrentConfiguration, long Identity, long Incarnation)
+    private readonly record struct GroupConfigurationAndIdentity(Configuration? CurrentConfiguration, long Identity, long Incarnation)
     {
         public bool HasMember(NodeId member) => CurrentConfiguration?.IsMember(member) == true;
     }

@@ -11,7 +11,7 @@ internal sealed class HostMembershipHandler(Func<GroupId, IHostedGroup?> findGro
     {
         if (findGroup(request.Group) is not { } group)
             return new MembershipResponse(MembershipResponseStatus.NotLeader, NodeId.None, "", $"group {request.Group} does not run here");
-        if (request.Change.IsLookup)
+        if (request.Change.IsLookupByAddress)
             return LookUpMember(group, request.Change.Address!);
         try
         {

@@ -25,9 +25,9 @@ internal sealed class PeerAddressTable
             _addresses.Add(node, addresses = []);
         RefCountedAddress? existingEntry = addresses.Find(entry => entry.Address.Equals(address));
         if (existingEntry is null)
-            addresses.Add(new RefCountedAddress(address) { GroupCount = 1 });
+            addresses.Add(new RefCountedAddress(address) { ReferencingGroupCount = 1 });
         else
-            existingEntry.GroupCount++;
+            existingEntry.ReferencingGroupCount++;
         return existingEntry is null;
     }
 
@@ -41,7 +41,7 @@ internal sealed class PeerAddressTable
         removedAddress = null;
         List<RefCountedAddress> addresses = _addresses[node];
         int index = addresses.FindIndex(entry => entry.Address.Equals(address));
-        if (--addresses[index].GroupCount > 0)
+        if (--addresses[index].ReferencingGroupCount > 0)
             return false;
         bool wasCurrentAddress = index == addresses.Count - 1;
         addresses.RemoveAt(index);
@@ -57,6 +57,6 @@ internal sealed class PeerAddressTable
         public EndPoint Address { get; } = address;
 
         /// <summary>How many groups have the node at this address.</summary>
-        public int GroupCount { get; set; }
+        public int ReferencingGroupCount { get; set; }
     }
 }

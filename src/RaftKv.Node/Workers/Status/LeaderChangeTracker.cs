@@ -10,7 +10,7 @@ internal sealed class LeaderChangeTracker
     private LeaderChange _lastChange = new() { Leader = null, Term = default, Reason = LeaderChangeReason.Started };
 
     // The cause, derived from the events since the last leader change.
-    private LeaderChangeReason? _cause;
+    private LeaderChangeReason? _nextChangeReason;
     private bool _isDiskStuck;
     private Term _term;
 
@@ -49,7 +49,7 @@ internal sealed class LeaderChangeTracker
                 _isDiskStuck = true;
                 break;
             case RoleChanged roleChange:
-                _cause = CauseOf(roleChange) ?? _cause;
+                _nextChangeReason = CauseOf(roleChange) ?? _nextChangeReason;
                 _isDiskStuck = false;
                 _term = roleChange.Term;
                 break;
@@ -81,11 +81,11 @@ internal sealed class LeaderChangeTracker
         bool isLeaderLost = changed.Leader == NodeId.None;
         // A follower that cannot campaign loses its leader without a role change, so no earlier event has set the cause.
         if (isLeaderLost && changed.Term == previousChange.Term)
-            _cause ??= LeaderChangeReason.LeaderSilent;
+            _nextChangeReason ??= LeaderChangeReason.LeaderSilent;
         // Keep the cause of the loss until there is a new leader.
-        LeaderChangeReason reason = _cause ?? (previousChange.Leader is null ? previousChange.Reason : LeaderChangeReason.HandedOver);
+        LeaderChangeReason reason = _nextChangeReason ?? (previousChange.Leader is null ? previousChange.Reason : LeaderChangeReason.HandedOver);
         if (!isLeaderLost)
-            _cause = null;
+            _nextChangeReason = null;
         Publish(new LeaderChange { Leader = isLeaderLost ? null : changed.Leader, Term = changed.Term, Reason = reason });
     }
 

@@ -3,12 +3,12 @@ namespace RaftKv.Raft.Messages;
 /// <summary>The body of an append request: previous position, commit index, then per entry its position, kind and payload.</summary>
 internal static class AppendBodyCodec
 {
-    private const int FixedBytes = 3 * sizeof(long) + sizeof(int);
+    private const int FixedFieldsBytes = 3 * sizeof(long) + sizeof(int);
     private const int EntryBytesMin = 2 * sizeof(long) + sizeof(byte) + sizeof(int);
 
     public static int Measure(AppendRequest request)
     {
-        int bytes = FixedBytes;
+        int bytes = FixedFieldsBytes;
         foreach (Entry entry in request.Entries.Span)
             bytes = checked(bytes + EntryBytesMin + entry.Payload.Length);
         return bytes;
@@ -53,7 +53,7 @@ internal static class AppendBodyCodec
         Entry[] entries = new Entry[reader.ReadCount(EntryBytesMin)];
         PayloadAllocator allocator = new();
         for (int i = 0; i < entries.Length; i++)
-            entries[i] = new Entry(reader.ReadPosition(), (EntryKind)reader.ReadByte(), allocator.Copy(ref reader, entries.Length - i));
+            entries[i] = new Entry(reader.ReadPosition(), (EntryKind)reader.ReadByte(), allocator.CopyNextPayload(ref reader, entries.Length - i));
         return new AppendRequest
         {
             Header = header,

@@ -15,7 +15,7 @@ internal struct PayloadAllocator
     /// <summary>Copies the next length-prefixed payload into memory that the message owns.</summary>
     /// <param name="reader">A reader positioned at the payload's length.</param>
     /// <param name="entriesLeft">How many entries are to be read, this one included.</param>
-    public ReadOnlyMemory<byte> Copy(ref RaftWireReader reader, int entriesLeft)
+    public ReadOnlyMemory<byte> CopyNextPayload(ref RaftWireReader reader, int entriesLeft)
     {
         int length = reader.PeekLength();
         if (length is 0 or > SmallPayloadBytesMax || (entriesLeft == 1 && _sharedBuffer is null))

@@ -3,19 +3,19 @@ namespace RaftKv.Raft.Messages;
 /// <summary>Encodes and decodes the bodies of forwarded proposals and their responses.</summary>
 internal static class ProposeBodyCodec
 {
-    private const int FixedBytes = sizeof(long) + sizeof(int);
+    private const int FixedFieldsBytes = sizeof(long) + sizeof(int);
     private const int ProposalBytesMin = sizeof(long) + sizeof(int);
-    private const int ResultBytes = 4 * sizeof(long) + sizeof(byte);
+    private const int BytesPerResult = 4 * sizeof(long) + sizeof(byte);
 
     public static int Measure(ProposeRequest request)
     {
-        int bytes = FixedBytes;
+        int bytes = FixedFieldsBytes;
         foreach (ref readonly Proposal proposal in request.Proposals.Span)
             bytes = checked(bytes + ProposalBytesMin + proposal.Payload.Length);
         return bytes;
     }
 
-    public static int Measure(ProposeResponse response) => checked(FixedBytes + response.Results.Length * ResultBytes);
+    public static int Measure(ProposeResponse response) => checked(FixedFieldsBytes + response.Results.Length * BytesPerResult);
 
     public static void Write(ProposeRequest request, ref RaftWireWriter writer)
     {
@@ -58,7 +58,7 @@ internal static class ProposeBodyCodec
     public static ProposeResponse ReadResponse(MessageHeader header, ref RaftWireReader reader)
     {
         long sessionId = reader.ReadInt64();
-        ProposalResult[] results = new ProposalResult[reader.ReadCount(ResultBytes)];
+        ProposalResult[] results = new ProposalResult[reader.ReadCount(BytesPerResult)];
         for (int i = 0; i < results.Length; i++)
         {
             results[i] = new ProposalResult(

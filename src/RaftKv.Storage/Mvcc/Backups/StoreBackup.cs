@@ -26,10 +26,10 @@ public sealed class StoreBackup : IDisposable
         _store = store;
         _reader = store.BeginBackup(out MetaPage meta);
         _meta = meta;
-        meta.Write(_metaArea.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.SlotBytes));
+        meta.Write(_metaArea.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.MetaPageStrideBytes));
         Length = Math.Max(store.File.OffsetOf(meta.PageCount), PageFile.MetaAreaBytes);
-        Position = new StorePosition(meta.MetaFields[MvccMetaField.AppliedTerm], meta.MetaFields[MvccMetaField.AppliedIndex]);
-        Revision = meta.MetaFields[MvccMetaField.Revision] + 1;
+        Position = new StorePosition(meta.MetaFields[MvccMetaFieldIndex.AppliedTerm], meta.MetaFields[MvccMetaFieldIndex.AppliedIndex]);
+        Revision = meta.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1;
     }
 
     /// <summary>The size of the copy, in bytes.</summary>
@@ -42,10 +42,10 @@ public sealed class StoreBackup : IDisposable
     public long Revision { get; }
 
     /// <summary>Opens the dump of this checkpoint. Dispose of it before this backup.</summary>
-    internal DumpWriter OpenDump() => new(_store, _meta);
+    internal DumpGenerator OpenDump() => new(_store, _meta);
 
-    /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
-    internal long ErasedRevision => _meta.MetaFields[MvccMetaField.ErasedRevision];
+    /// <inheritdoc cref="MvccMetaFieldIndex.ErasedRevision"/>
+    internal long ErasedRevision => _meta.MetaFields[MvccMetaFieldIndex.ErasedRevision];
 
     /// <summary>Reads a part of the copy.</summary>
     /// <param name="offset">The offset in the copy, in bytes.</param>
@@ -64,7 +64,7 @@ public sealed class StoreBackup : IDisposable
             offset += metaBytes;
         }
         if (!destination.IsEmpty)
-            _store.File.ReadOrZero(offset, destination);
+            _store.File.ReadUncheckedZeroPadded(offset, destination);
     }
 
     /// <summary>

@@ -7,20 +7,20 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="isDump">Whether to export a dump. Earlier releases can read only the file.</param>
 internal sealed class StoreExporter(StoreBackup backup, bool isDump) : IDisposable
 {
-    private readonly DumpWriter? _dumpWriter = isDump ? backup.OpenDump() : null;
+    private readonly DumpGenerator? _dumpGenerator = isDump ? backup.OpenDump() : null;
     private bool _isDisposed;
 
     public StoreBackup Backup => backup;
 
     /// <summary>The size in bytes, or null if it is unknown until the end.</summary>
-    public long? Length => _dumpWriter is null ? backup.Length : null;
+    public long? Length => _dumpGenerator is null ? backup.Length : null;
 
-    /// <inheritdoc cref="DumpWriter.Read"/>
+    /// <inheritdoc cref="DumpGenerator.Read"/>
     public int Read(long offset, Span<byte> destination)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
-        if (_dumpWriter is not null)
-            return _dumpWriter.Read(offset, destination);
+        if (_dumpGenerator is not null)
+            return _dumpGenerator.Read(offset, destination);
         int count = (int)Math.Min(destination.Length, backup.Length - offset);
         backup.Read(offset, destination[..count]);
         return count;
@@ -28,14 +28,14 @@ internal sealed class StoreExporter(StoreBackup backup, bool isDump) : IDisposab
 
     /// <summary>Verifies the pages that <see cref="Read"/> has copied unchecked. A dump has none.</summary>
     /// <inheritdoc cref="StoreBackup.FindDefects"/>
-    public IReadOnlyList<string> FindDefects(Action? progress) => _dumpWriter is null ? backup.FindDefects(progress) : [];
+    public IReadOnlyList<string> FindDefects(Action? progress) => _dumpGenerator is null ? backup.FindDefects(progress) : [];
 
     public void Dispose()
     {
         if (_isDisposed)
             return;
         _isDisposed = true;
-        _dumpWriter?.Dispose();
+        _dumpGenerator?.Dispose();
         backup.Dispose();
     }
 }

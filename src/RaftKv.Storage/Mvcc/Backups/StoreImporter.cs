@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="length">The number of bytes that will arrive, or 0 if it is unknown.</param>
 internal sealed class StoreImporter(IStorageDirectory directory, long length = 0) : IDisposable
 {
-    private readonly byte[] _magic = new byte[DumpHeader.Magic.Length];
+    private readonly byte[] _receivedMagic = new byte[DumpHeader.Magic.Length];
     private long _offset;
     private DumpLoader? _dumpLoader;
     private StoreRestore? _fileRestore;
@@ -15,17 +15,17 @@ internal sealed class StoreImporter(IStorageDirectory directory, long length = 0
     /// <exception cref="StorageCorruptException">The bytes are a damaged dump.</exception>
     public void Write(ReadOnlySpan<byte> bytes)
     {
-        if (_offset < _magic.Length)
+        if (_offset < _receivedMagic.Length)
         {
-            int count = Math.Min(_magic.Length - (int)_offset, bytes.Length);
-            bytes[..count].CopyTo(_magic.AsSpan((int)_offset));
+            int count = Math.Min(_receivedMagic.Length - (int)_offset, bytes.Length);
+            bytes[..count].CopyTo(_receivedMagic.AsSpan((int)_offset));
             bytes = bytes[count..];
-            if ((_offset += count) < _magic.Length)
+            if ((_offset += count) < _receivedMagic.Length)
                 return;
-            if (DumpHeader.Magic.SequenceEqual(_magic))
+            if (DumpHeader.Magic.SequenceEqual(_receivedMagic))
                 _dumpLoader = new DumpLoader(directory, StoreRestore.TemporaryName, "the received store");
             else
-                GetOrBeginFileRestore().Write(0, _magic);
+                GetOrBeginFileRestore().Write(0, _receivedMagic);
         }
         if (_dumpLoader is null)
             GetOrBeginFileRestore().Write(_offset, bytes);
@@ -36,7 +36,7 @@ internal sealed class StoreImporter(IStorageDirectory directory, long length = 0
 
     /// <summary>Makes the received store durable and verifies it. Completing the result replaces the current store.</summary>
     /// <exception cref="StorageCorruptException">The bytes are damaged or incomplete. The current store is unchanged.</exception>
-    public StoreRestore Verify()
+    public StoreRestore FlushAndVerify()
     {
         if (_dumpLoader is null)
         {
@@ -44,7 +44,7 @@ internal sealed class StoreImporter(IStorageDirectory directory, long length = 0
             return GetOrBeginFileRestore();
         }
         _dumpLoader.ThrowIfIncomplete();
-        _dumpLoader.Complete();
+        _dumpLoader.FlushAndClose();
         return StoreRestore.FromVerifiedFile(directory, StoreRestore.TemporaryName);
     }
 

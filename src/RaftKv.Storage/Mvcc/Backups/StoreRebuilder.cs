@@ -11,14 +11,15 @@ internal static class StoreRebuilder
     /// <param name="temporaryName">The name of the copy's file. An existing file is replaced.</param>
     /// <param name="progress">Called after each 256 KiB of data. It may throw to cancel the copy. May be null.</param>
     /// <exception cref="StorageCorruptException">A page of the source is damaged.</exception>
-    public static StoreRestore Begin(MvccReadTransaction transaction, IStorageDirectory directory, string temporaryName, Action? progress = null)
+    public static StoreRestore CopyToTemporaryFile(
+        MvccReadTransaction transaction, IStorageDirectory directory, string temporaryName, Action? progress = null)
     {
         VersionReader versions = transaction.Versions;
         DumpEntryScanner scanner = new(versions);
         using StoreFileBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, versions.MetaFields));
-        for (DumpEntryScanner.Position? nextPosition = DumpEntryScanner.Start; nextPosition is not null; progress?.Invoke())
-            builder.Add(scanner.Read(nextPosition, out nextPosition));
-        builder.Complete();
+        for (DumpEntryScanner.Position? nextPosition = DumpEntryScanner.StartPosition; nextPosition is not null; progress?.Invoke())
+            builder.Add(scanner.ReadBlockEntries(nextPosition, out nextPosition));
+        builder.FlushAndClose();
         return StoreRestore.FromVerifiedFile(directory, temporaryName);
     }
 }

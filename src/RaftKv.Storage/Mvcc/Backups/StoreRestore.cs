@@ -12,7 +12,7 @@ public sealed class StoreRestore : IDisposable
 {
     internal const string TemporaryName = MvccStore.FileName + ".restore";
 
-    private const int WriteBackBytes = 4 << 20;
+    private const int WriteBackIntervalBytes = 4 << 20;
 
     private readonly IStorageDirectory _directory;
     private readonly string _fileName;
@@ -36,7 +36,7 @@ public sealed class StoreRestore : IDisposable
         ArgumentNullException.ThrowIfNull(directory);
         IStorageFile file = resume && directory.Exists(TemporaryName)
             ? directory.Open(TemporaryName)
-            : TemporaryFile.Create(directory, TemporaryName);
+            : AtomicFileWriter.CreateTemporary(directory, TemporaryName);
         try
         {
             if (file.Length != length)
@@ -60,7 +60,7 @@ public sealed class StoreRestore : IDisposable
         GetOpenFile().Write(offset, piece);
         // The disk works while the next parts arrive, so the final flush has little left to do.
         long end = offset + piece.Length;
-        if (end - _writeBackOffset < WriteBackBytes)
+        if (end - _writeBackOffset < WriteBackIntervalBytes)
             return;
         GetOpenFile().BeginWriteBack(_writeBackOffset, end - _writeBackOffset);
         _writeBackOffset = end;
@@ -93,7 +93,7 @@ public sealed class StoreRestore : IDisposable
     {
         if (!_isVerified)
             Verify();
-        TemporaryFile.Commit(_directory, _fileName, MvccStore.FileName, overwrite: true);
+        AtomicFileWriter.RenameDurably(_directory, _fileName, MvccStore.FileName, overwrite: true);
     }
 
     /// <summary>Ends the restore without replacing the store. A later restore can resume from the flushed parts.</summary>

@@ -21,9 +21,11 @@ public static class StoreInspector
         MetaPage meta = store.LastCheckpoint;
         long[] metaFields = meta.MetaFields;
         return new StoreInspection(
-            meta.PageSizeBytes, meta.CheckpointSequence, metaFields[MvccMetaField.Revision] + 1, metaFields[MvccMetaField.CompactedRevision],
-            new StorePosition(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]), meta.Trees[MvccTreeId.Keys].Count,
-            meta.Trees[MvccTreeId.History].Count + metaFields[MvccMetaField.EmbeddedVersionCount],
+            meta.PageSizeBytes, meta.CheckpointSequence, metaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1,
+            metaFields[MvccMetaFieldIndex.CompactedRevision],
+            new StorePosition(metaFields[MvccMetaFieldIndex.AppliedTerm], metaFields[MvccMetaFieldIndex.AppliedIndex]),
+            meta.Trees[MvccTreeId.Keys].EntryCount,
+            meta.Trees[MvccTreeId.History].EntryCount + metaFields[MvccMetaFieldIndex.EmbeddedVersionCount],
             store.File.OffsetOf(meta.PageCount), store.File.OffsetOf(store.FreeList.FreeCount));
     }
 

@@ -11,12 +11,13 @@ internal sealed class StoreIntegrityChecker(TreeStore store, Action<StoreProgres
 
     public CheckReport Run()
     {
-        PageReader reader = store.BeginCheck(out TreeState state, out PageBitmap freePages, out IReadOnlyList<uint> freeListPages);
+        PageReader reader = store.BeginIntegrityCheckRead(
+            out CommittedTreeState state, out PageBitmap freePages, out IReadOnlyList<uint> freeListPages);
         try
         {
             var checker = new TreeChecker(store, reader, freePages.PageCount);
-            long pageCount = freePages.PageCount - store.File.FirstPage;
-            long usedPageCount = pageCount - freePages.Count;
+            long pageCount = freePages.PageCount - store.File.FirstDataPageNumber;
+            long usedPageCount = pageCount - freePages.SetBitCount;
             checker.OnPageReached = reachedPageCount =>
             {
                 if (reachedPageCount % PagesPerProgressReport == 0)
@@ -25,14 +26,14 @@ internal sealed class StoreIntegrityChecker(TreeStore store, Action<StoreProgres
             checker.Check(state.Trees);
             foreach (uint page in freeListPages)
                 checker.MarkReached(page, "the free list");
-            uint reachedPageCount = checker.ReachedPages.Count;
-            for (uint page = store.File.FirstPage; page < freePages.PageCount && checker.Defects.Count < TreeChecker.DefectsMax; page++)
+            uint reachedPageCount = checker.ReachedPages.SetBitCount;
+            for (uint page = store.File.FirstDataPageNumber; page < freePages.PageCount && checker.Defects.Count < TreeChecker.DefectsMax; page++)
             {
                 if (freePages[page] == checker.ReachedPages[page])
                     checker.Report(freePages[page] ? $"page {page} is both free and in use" : $"page {page} is neither used nor free");
             }
             progress?.Invoke(new StoreProgress(reachedPageCount, usedPageCount));
-            return new CheckReport(checker.Defects, reachedPageCount, freePages.Count, pageCount);
+            return new CheckReport(checker.Defects, reachedPageCount, freePages.SetBitCount, pageCount);
         }
         finally
         {

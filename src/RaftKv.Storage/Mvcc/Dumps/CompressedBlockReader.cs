@@ -18,49 +18,49 @@ internal sealed class CompressedBlockReader(long offset)
     private byte[] _uncompressedBuffer = [];
 
     /// <summary>Where the next block begins in the stream.</summary>
-    public long Offset { get; private set; } = offset;
+    public long NextBlockOffset { get; private set; } = offset;
 
     /// <summary>Whether a block has begun and is not complete.</summary>
     public bool HasPartialBlock => _receivedBytes.WrittenCount > 0;
 
     /// <summary>Whether the bytes begin with an intact header of a block at the given offset.</summary>
-    public static bool IsHeader(ReadOnlySpan<byte> bytes, long offset) =>
+    public static bool StartsWithValidHeader(ReadOnlySpan<byte> bytes, long offset) =>
         BinaryPrimitives.ReadUInt32LittleEndian(bytes[12..]) == CompressedBlockWriter.HeaderChecksum(bytes, offset);
 
     /// <summary>Consumes bytes up to the end of a block. Returns false if they end before the block does.</summary>
     /// <param name="bytes">The next bytes of the stream. The call advances them.</param>
     /// <param name="uncompressed">The block's data, valid until the next call.</param>
-    /// <exception cref="InvalidDataException">The block at <see cref="Offset"/> is damaged.</exception>
+    /// <exception cref="InvalidDataException">The block at <see cref="NextBlockOffset"/> is damaged.</exception>
     public bool TryRead(ref ReadOnlySpan<byte> bytes, out ReadOnlyMemory<byte> uncompressed)
     {
         uncompressed = default;
-        if (!TryBuffer(ref bytes, CompressedBlockWriter.HeaderBytes))
+        if (!TryBufferToLength(ref bytes, CompressedBlockWriter.HeaderBytes))
             return false;
         ReadOnlySpan<byte> header = _receivedBytes.WrittenSpan;
         int storedLength = BinaryPrimitives.ReadInt32LittleEndian(header);
         int uncompressedLength = BinaryPrimitives.ReadInt32LittleEndian(header[4..]);
         uint checksum = BinaryPrimitives.ReadUInt32LittleEndian(header[8..]);
-        if (!IsHeader(header, Offset))
+        if (!StartsWithValidHeader(header, NextBlockOffset))
             throw new InvalidDataException("the checksum of a block header does not match");
         bool isCompressed = storedLength < uncompressedLength;
         if (storedLength <= 0 || storedLength > uncompressedLength
             || uncompressedLength > (isCompressed ? CompressedBlockWriter.CompressionInputBytesMax : UncompressedBytesMax))
             throw new InvalidDataException($"a block of {storedLength} bytes claims to hold {uncompressedLength} bytes");
-        if (!TryBuffer(ref bytes, CompressedBlockWriter.HeaderBytes + storedLength))
+        if (!TryBufferToLength(ref bytes, CompressedBlockWriter.HeaderBytes + storedLength))
             return false;
         ReadOnlyMemory<byte> storedBytes = _receivedBytes.WrittenMemory[CompressedBlockWriter.HeaderBytes..];
         if (Crc32C.Compute(storedBytes.Span) != checksum)
             throw new InvalidDataException("the checksum of a block does not match");
         if (isCompressed && !Lz4BlockCodec.Instance.TryDecompress(
-            storedBytes.Span, ScratchBuffer.Reserve(ref _uncompressedBuffer, uncompressedLength).AsSpan(0, uncompressedLength)))
+            storedBytes.Span, ScratchBuffer.EnsureCapacity(ref _uncompressedBuffer, uncompressedLength).AsSpan(0, uncompressedLength)))
             throw new InvalidDataException("a block cannot be decompressed");
         uncompressed = isCompressed ? _uncompressedBuffer.AsMemory(0, uncompressedLength) : storedBytes;
-        Offset += _receivedBytes.WrittenCount;
+        NextBlockOffset += _receivedBytes.WrittenCount;
         _receivedBytes.ResetWrittenCount();
         return true;
     }
 
-    private bool TryBuffer(ref ReadOnlySpan<byte> bytes, int length)
+    private bool TryBufferToLength(ref ReadOnlySpan<byte> bytes, int length)
     {
         int count = Math.Clamp(length - _receivedBytes.WrittenCount, 0, bytes.Length);
         if (count > 0)

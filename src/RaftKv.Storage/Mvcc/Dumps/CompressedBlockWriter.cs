@@ -18,8 +18,8 @@ internal sealed class CompressedBlockWriter
     // Data that shrinks by less than this fraction is not worth decompressing.
     private const int RequiredSavingsDivisor = 16;
 
-    private const int SampleCount = 4;
-    private const int SampleBytes = 4 << 10;
+    private const int CompressibilitySampleCount = 4;
+    private const int CompressibilitySampleBytes = 4 << 10;
 
     private byte[] _block = [];
 
@@ -29,9 +29,9 @@ internal sealed class CompressedBlockWriter
     /// <summary>Returns the block, which is valid until the next call.</summary>
     /// <param name="uncompressed">The data. It must not be empty.</param>
     /// <param name="offset">Where the block will begin in its stream.</param>
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> uncompressed, long offset)
+    public ReadOnlyMemory<byte> EncodeBlock(ReadOnlySpan<byte> uncompressed, long offset)
     {
-        Span<byte> block = ScratchBuffer.Reserve(ref _block, HeaderBytes + uncompressed.Length);
+        Span<byte> block = ScratchBuffer.EnsureCapacity(ref _block, HeaderBytes + uncompressed.Length);
         Span<byte> storedBytes = block.Slice(HeaderBytes, uncompressed.Length);
         int compressedLength = uncompressed.Length <= CompressionInputBytesMax && LooksCompressible(uncompressed, storedBytes)
             ? Compress(uncompressed, storedBytes)
@@ -54,8 +54,9 @@ internal sealed class CompressedBlockWriter
     private static bool LooksCompressible(ReadOnlySpan<byte> uncompressed, Span<byte> scratch)
     {
         bool looksCompressible = uncompressed.Length < TargetUncompressedBytes;
-        for (int i = 0; i < SampleCount && !looksCompressible; i++)
-            looksCompressible = Compress(uncompressed.Slice(i * (uncompressed.Length - SampleBytes) / (SampleCount - 1), SampleBytes), scratch) > 0;
+        for (int i = 0; i < CompressibilitySampleCount && !looksCompressible; i++)
+            looksCompressible = Compress(uncompressed.Slice(
+                i * (uncompressed.Length - CompressibilitySampleBytes) / (CompressibilitySampleCount - 1), CompressibilitySampleBytes), scratch) > 0;
         return looksCompressible;
     }
 }

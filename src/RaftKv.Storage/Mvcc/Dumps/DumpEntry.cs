@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Mvcc;
 internal readonly ref struct DumpEntry
 {
     /// <summary>The tree number of the entry that ends a dump.</summary>
-    public const int EndMarker = byte.MaxValue;
+    public const int EndMarkerTreeId = byte.MaxValue;
 
     // The tree, and the lengths of key, head and value.
     private const int HeaderBytes = 1 + 2 + 2 + 4;
@@ -24,7 +24,7 @@ internal readonly ref struct DumpEntry
     public ReadOnlySpan<byte> Value { get; private init; }
 
     /// <summary>Appends an entry, and returns the space for its value, which the caller must fill before it appends another.</summary>
-    public static Span<byte> Write(
+    public static Span<byte> WriteAndReserveValue(
         ArrayBufferWriter<byte> entries, int treeId, ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> valueHeader, int valueLength)
     {
         int valueOffset = HeaderBytes + key.Length + valueHeader.Length;
@@ -41,19 +41,19 @@ internal readonly ref struct DumpEntry
 
     /// <summary>Reads the first entry, and advances the source.</summary>
     /// <exception cref="InvalidDataException">The source ends inside the entry.</exception>
-    public static DumpEntry Take(scoped ref ReadOnlySpan<byte> source)
+    public static DumpEntry ReadAndAdvance(scoped ref ReadOnlySpan<byte> source)
     {
-        ReadOnlySpan<byte> header = Take(ref source, HeaderBytes);
+        ReadOnlySpan<byte> header = ReadAndAdvance(ref source, HeaderBytes);
         return new DumpEntry
         {
             TreeId = header[0],
-            Key = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[1..])),
-            ValueHeader = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[3..])),
-            Value = Take(ref source, BinaryPrimitives.ReadUInt32LittleEndian(header[5..])),
+            Key = ReadAndAdvance(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[1..])),
+            ValueHeader = ReadAndAdvance(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[3..])),
+            Value = ReadAndAdvance(ref source, BinaryPrimitives.ReadUInt32LittleEndian(header[5..])),
         };
     }
 
-    private static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> source, uint length)
+    private static ReadOnlySpan<byte> ReadAndAdvance(scoped ref ReadOnlySpan<byte> source, uint length)
     {
         if (length > source.Length)
             throw new InvalidDataException("an entry extends past the end of its block");

@@ -11,11 +11,11 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class DumpEntryScanner(VersionReader versions)
 {
     private readonly bool _skipsCompactedVersions =
-        versions.FormatVersion >= StoreFormat.EmbeddedPreviousVersions
-            && versions.MetaFields[MvccMetaField.SweptRevision] < versions.CompactedRevision;
+        versions.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions
+            && versions.MetaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision] < versions.CompactedRevision;
 
-    private readonly VersionFinder _finder = new(versions);
-    private readonly ArrayBufferWriter<byte> _entries = new();
+    private readonly PastVersionFinder _finder = new(versions);
+    private readonly ArrayBufferWriter<byte> _encodedEntries = new();
     private byte[] _key = [];
     private byte[] _previousKey = [];
     private byte[] _userKey = [];
@@ -23,15 +23,17 @@ internal sealed class DumpEntryScanner(VersionReader versions)
     /// <summary>Where a scan continues: at the first entry of the tree whose key is not below the given key.</summary>
     public sealed record Position(int TreeId, byte[] Key);
 
-    public static Position Start { get; } = new(MvccTreeId.Keys, []);
+    public static Position StartPosition { get; } = new(MvccTreeId.Keys, []);
 
-    /// <summary>Returns the entries for one block, valid until the next call. The last block ends with <see cref="DumpEntry.EndMarker"/>.</summary>
+    /// <summary>
+    /// Returns the entries for one block, valid until the next call. The last block ends with <see cref="DumpEntry.EndMarkerTreeId"/>.
+    /// </summary>
     /// <param name="from">Where the block begins. The same position always gives the same bytes.</param>
     /// <param name="next">Where the next block begins, or null after the last block.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
-    public ReadOnlySpan<byte> Read(Position from, out Position? next)
+    public ReadOnlySpan<byte> ReadBlockEntries(Position from, out Position? next)
     {
-        _entries.ResetWrittenCount();
+        _encodedEntries.ResetWrittenCount();
         try
         {
             next = null;
@@ -43,8 +45,8 @@ internal sealed class DumpEntryScanner(VersionReader versions)
             versions.Reader.Unpin();
         }
         if (next is null)
-            DumpEntry.Write(_entries, DumpEntry.EndMarker, [], [], 0);
-        return _entries.WrittenSpan;
+            DumpEntry.WriteAndReserveValue(_encodedEntries, DumpEntry.EndMarkerTreeId, [], [], 0);
+        return _encodedEntries.WrittenSpan;
     }
 
     // Returns null if the rest of the tree fits in the block.
@@ -53,30 +55,30 @@ internal sealed class DumpEntryScanner(VersionReader versions)
         versions.Reader.Pin();
         TreeCursor cursor = new(versions.Reader, versions.Trees[treeId].Root);
         BufferedKeyCursor bufferedKeys = new(versions);
-        Span<byte> compactedKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-        HistoryKeyCodec.WriteSuffix(compactedKey, versions.CompactedRevision, 0);
+        Span<byte> compactedKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        HistoryKeyCodec.WriteRevisionSuffix(compactedKey, versions.CompactedRevision, 0);
         bool skipsCompactedChanges = _skipsCompactedVersions && treeId == MvccTreeId.Revisions && startKey.IsEmpty;
         ReadOnlySpan<byte> previousKey = [];
         for (bool hasEntry = cursor.SeekAtLeast(skipsCompactedChanges ? compactedKey : startKey); hasEntry; hasEntry = cursor.MoveNext())
         {
             versions.Reader.Pin();
-            Span<byte> key = ScratchBuffer.Reserve(ref _key, cursor.KeyLength);
+            Span<byte> key = ScratchBuffer.EnsureCapacity(ref _key, cursor.KeyLength);
             key = key[..cursor.CopyKey(key)];
             // Otherwise a defect of the source would be found only by a restore.
             if (key.SequenceCompareTo(previousKey) <= 0)
                 throw versions.Reader.File.ReportCorruption(cursor.GetCurrentLeaf(out _).PageNumber, $"the keys of tree {treeId} are out of order");
             previousKey = key;
             (_key, _previousKey) = (_previousKey, _key);
-            if (_entries.WrittenCount >= CompressedBlockWriter.TargetUncompressedBytes)
+            if (_encodedEntries.WrittenCount >= CompressedBlockWriter.TargetUncompressedBytes)
                 return new Position(treeId, key.ToArray());
             if (treeId == MvccTreeId.Keys && bufferedKeys.AdvanceTo(key))
-                AddVersion(treeId, key, bufferedKeys.Version, isOverflow: false);
+                AddVersion(treeId, key, bufferedKeys.NewestVersionBytes, isOverflow: false);
             else if (treeId == MvccTreeId.Keys || (treeId == MvccTreeId.History && !IsCompacted(key)))
-                AddVersion(treeId, key, cursor.Value, cursor.IsOverflow);
+                AddVersion(treeId, key, cursor.Value, cursor.IsValueOverflow);
             else if (treeId == MvccTreeId.Revisions)
-                AddChange(key, cursor.Value, cursor.IsOverflow);
+                AddChange(key, cursor.Value, cursor.IsValueOverflow);
             else if (treeId != MvccTreeId.History)
-                Add(treeId, key, cursor.Value, 0, cursor.IsOverflow);
+                Add(treeId, key, cursor.Value, 0, cursor.IsValueOverflow);
         }
         return null;
     }
@@ -84,12 +86,13 @@ internal sealed class DumpEntryScanner(VersionReader versions)
     // Before the compacted revision, a history entry is needed only if it is the version that its key had at that revision.
     private bool IsCompacted(ReadOnlySpan<byte> historyKey)
     {
-        (long Revision, int SubRevision) position = HistoryKeyCodec.ReadSuffix(historyKey[^HistoryKeyCodec.SuffixBytes..]);
+        (long Revision, int SubRevision) position = HistoryKeyCodec.ReadRevisionSuffix(historyKey[^HistoryKeyCodec.RevisionSuffixBytes..]);
         if (!_skipsCompactedVersions || position.Revision >= versions.CompactedRevision)
             return false;
-        Span<byte> key = ScratchBuffer.Reserve(ref _userKey, historyKey.Length);
-        key = key[..HistoryKeyCodec.ReadKey(historyKey, key)];
-        return !_finder.TryFind(key, (versions.CompactedRevision, int.MaxValue), out VersionRecord retainedVersion) || retainedVersion.IsDeletion
+        Span<byte> key = ScratchBuffer.EnsureCapacity(ref _userKey, historyKey.Length);
+        key = key[..HistoryKeyCodec.ReadUserKey(historyKey, key)];
+        return !_finder.TryFindAtOrBefore(key, (versions.CompactedRevision, int.MaxValue), out VersionRecord retainedVersion)
+            || retainedVersion.IsDeletion
             || retainedVersion.Position != position;
     }
 
@@ -99,13 +102,13 @@ internal sealed class DumpEntryScanner(VersionReader versions)
 
     private void AddChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> cell, bool isOverflow)
     {
-        RevisionEntry change = RevisionEntry.Parse(cell, isOverflow);
+        RevisionsTreeEntry change = RevisionsTreeEntry.Parse(cell, isOverflow);
         long compactedRevision = versions.CompactedRevision;
         if (!change.UsesEmbeddingFormat)
             Add(MvccTreeId.Revisions, position, cell, 1, isOverflow);
         else if (!change.HasPreviousVersion
-            || (HistoryKeyCodec.ReadSuffix(position).Revision == compactedRevision && change.PreviousVersion.ModRevision < compactedRevision))
-            DumpEntry.Write(_entries, MvccTreeId.Revisions, position, cell[..^change.PreviousVersionBytes.Length], 0);
+            || (HistoryKeyCodec.ReadRevisionSuffix(position).Revision == compactedRevision && change.PreviousVersion.ModRevision < compactedRevision))
+            DumpEntry.WriteAndReserveValue(_encodedEntries, MvccTreeId.Revisions, position, cell[..^change.PreviousVersionBytes.Length], 0);
         else
             Add(MvccTreeId.Revisions, position, cell, cell.Length - VersionRecord.ValueOf(change.PreviousVersionBytes).Length, isOverflow);
     }
@@ -113,7 +116,8 @@ internal sealed class DumpEntryScanner(VersionReader versions)
     private void Add(int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, int headerLength, bool isOverflow)
     {
         ReadOnlySpan<byte> storedValue = cell[headerLength..];
-        Span<byte> value = DumpEntry.Write(_entries, treeId, key, cell[..headerLength], TreeValueReader.Length(storedValue, isOverflow));
-        TreeValueReader.Copy(versions.Reader, versions.Trees, storedValue, isOverflow, value);
+        Span<byte> value = DumpEntry.WriteAndReserveValue(
+            _encodedEntries, treeId, key, cell[..headerLength], TreeValueReader.UncompressedLength(storedValue, isOverflow));
+        TreeValueReader.CopyCellValue(versions.Reader, versions.Trees, storedValue, isOverflow, value);
     }
 }

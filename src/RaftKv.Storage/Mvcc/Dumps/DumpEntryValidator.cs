@@ -18,7 +18,7 @@ internal static class DumpEntryValidator
         {
             MvccTreeId.Keys => entry.Key.Length <= MvccStore.KeyBytesMax && IsVersionHeader(entry.ValueHeader),
             MvccTreeId.History => HistoryKeyCodec.IsValid(entry.Key) && (isEmpty || IsVersionHeader(entry.ValueHeader)),
-            MvccTreeId.Revisions => entry.Key.Length == HistoryKeyCodec.SuffixBytes && IsValidChange(entry, out embedsPreviousVersion),
+            MvccTreeId.Revisions => entry.Key.Length == HistoryKeyCodec.RevisionSuffixBytes && IsValidChange(entry, out embedsPreviousVersion),
             MvccTreeId.Leases => entry.Key.Length > LeaseIndex.LeaseIdBytes && isEmpty,
             _ => entry.ValueHeader.IsEmpty,
         };
@@ -28,16 +28,16 @@ internal static class DumpEntryValidator
     public static int CellBytesMax(in DumpEntry entry, int pageSizeBytes)
     {
         int capacity = TreeLimits.InlineValueBytesMax(pageSizeBytes, entry.Key.Length);
-        int historyCapacity = TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKeyCodec.Length(entry.Key.Length));
+        int historyCapacity = TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKeyCodec.EncodedLength(entry.Key.Length));
         return entry.TreeId == MvccTreeId.Keys ? Math.Min(capacity, historyCapacity) : capacity;
     }
 
     private static bool IsValidChange(in DumpEntry entry, out bool embedsPreviousVersion)
     {
         embedsPreviousVersion = false;
-        if (!RevisionEntry.IsWellFormed(entry.ValueHeader))
+        if (!RevisionsTreeEntry.IsWellFormed(entry.ValueHeader))
             return false;
-        RevisionEntry change = RevisionEntry.Parse(entry.ValueHeader, isOverflow: false);
+        RevisionsTreeEntry change = RevisionsTreeEntry.Parse(entry.ValueHeader, isOverflow: false);
         if (!change.UsesEmbeddingFormat)
             return entry.ValueHeader.Length == 1 && entry.Value.Length is > 0 and <= MvccStore.KeyBytesMax;
         embedsPreviousVersion = change.HasPreviousVersion;

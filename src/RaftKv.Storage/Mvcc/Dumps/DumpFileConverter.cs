@@ -36,7 +36,7 @@ internal static class DumpFileConverter
         string temporaryName = name + ".new";
         using (IStorageFile dump = directory.Open(name))
             ConvertToStore(dump, directory, temporaryName, onDamage: null);
-        TemporaryFile.Commit(directory, temporaryName, name, overwrite: true);
+        AtomicFileWriter.RenameDurably(directory, temporaryName, name, overwrite: true);
     }
 
     /// <summary>Writes the store of a dump to a new file.</summary>
@@ -63,21 +63,21 @@ internal static class DumpFileConverter
             catch (StorageCorruptException damage) when (onDamage is not null && loader.CurrentTreeId is { } treeId)
             {
                 onDamage(damage, treeId);
-                startOffset = FindBlock(dump, damage.Offset + 1, buffer);
-                loader.SkipTo(startOffset ?? dump.Length);
+                startOffset = FindNextBlockOffset(dump, damage.Offset + 1, buffer);
+                loader.SkipToBlockAt(startOffset ?? dump.Length);
             }
         }
-        loader.Complete();
+        loader.FlushAndClose();
     }
 
-    private static long? FindBlock(IStorageFile dump, long startOffset, byte[] buffer)
+    private static long? FindNextBlockOffset(IStorageFile dump, long startOffset, byte[] buffer)
     {
         for (long offset = startOffset; offset < dump.Length; offset += ReadBufferBytes - CompressedBlockWriter.HeaderBytes)
         {
             ReadOnlySpan<byte> bytes = Read(dump, offset, buffer);
             for (int bufferOffset = 0; bufferOffset <= bytes.Length - CompressedBlockWriter.HeaderBytes; bufferOffset++)
             {
-                if (CompressedBlockReader.IsHeader(bytes[bufferOffset..], offset + bufferOffset))
+                if (CompressedBlockReader.StartsWithValidHeader(bytes[bufferOffset..], offset + bufferOffset))
                     return offset + bufferOffset;
             }
         }

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
 {
     // The last mark counts the pages of the source's file.
-    private const int MetaFieldCount = MetaPage.OverflowPagesField;
+    private const int MetaFieldCount = MetaPage.OverflowPageCountFieldIndex;
     private const int SizeBytes = sizeof(int) + MetaFieldCount * sizeof(long);
 
     /// <summary>The bytes that precede the header. A store's file begins with zeros or with <c>RFKVSTR1</c>.</summary>
@@ -28,7 +28,7 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
 
     /// <summary>Reads an export only as far as its header. Returns null if the export is not a dump.</summary>
     /// <exception cref="InvalidDataException">The header is damaged or incomplete.</exception>
-    public static DumpHeader? Find(IEnumerable<ReadOnlyMemory<byte>> exportChunks)
+    public static DumpHeader? TryReadFromExport(IEnumerable<ReadOnlyMemory<byte>> exportChunks)
     {
         CompressedBlockReader blockReader = new(Magic.Length);
         int matchedMagicBytes = 0;
@@ -54,8 +54,9 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
         long[] metaFields = new long[MetaFieldCount];
         for (int i = 0; i < MetaFieldCount; i++)
             metaFields[i] = BinaryPrimitives.ReadInt64LittleEndian(bytes[(sizeof(int) + i * sizeof(long))..]);
-        if (metaFields[MetaPage.FormatVersionField] is (< 0 or > MetaPage.VersionMax) and var version)
-            throw new InvalidDataException($"the store has format version {version}; this library supports versions up to {MetaPage.VersionMax}");
+        if (metaFields[MetaPage.FormatVersionFieldIndex] is (< 0 or > MetaPage.FormatVersionMax) and var version)
+            throw new InvalidDataException(
+                $"the store has format version {version}; this library supports versions up to {MetaPage.FormatVersionMax}");
         return new DumpHeader(pageSize, metaFields);
     }
 }

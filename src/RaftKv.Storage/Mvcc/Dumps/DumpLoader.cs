@@ -18,10 +18,10 @@ internal sealed class DumpLoader(IStorageDirectory directory, string name, strin
     /// <exception cref="StorageCorruptException">The dump is damaged.</exception>
     public void Write(ReadOnlySpan<byte> bytes)
     {
-        long offset = _blockReader.Offset;
+        long offset = _blockReader.NextBlockOffset;
         try
         {
-            for (; _blockReader.TryRead(ref bytes, out ReadOnlyMemory<byte> block); offset = _blockReader.Offset)
+            for (; _blockReader.TryRead(ref bytes, out ReadOnlyMemory<byte> block); offset = _blockReader.NextBlockOffset)
             {
                 if (_builder is null)
                     _builder = new StoreFileBuilder(directory, name, DumpHeader.Decode(block.Span));
@@ -41,20 +41,20 @@ internal sealed class DumpLoader(IStorageDirectory directory, string name, strin
     }
 
     /// <summary>Continues with the block at an offset, and gives up the blocks before it. The header must have been loaded.</summary>
-    public void SkipTo(long offset) => _blockReader = new CompressedBlockReader(offset);
+    public void SkipToBlockAt(long offset) => _blockReader = new CompressedBlockReader(offset);
 
     /// <summary>Throws unless exactly the whole dump has arrived.</summary>
     /// <exception cref="StorageCorruptException">The dump is truncated, or other bytes follow it.</exception>
     public void ThrowIfIncomplete()
     {
-        if (CurrentTreeId != DumpEntry.EndMarker)
-            throw new StorageCorruptException(sourceName, _blockReader.Offset, "the copy is incomplete: it ends before its last block");
+        if (CurrentTreeId != DumpEntry.EndMarkerTreeId)
+            throw new StorageCorruptException(sourceName, _blockReader.NextBlockOffset, "the copy is incomplete: it ends before its last block");
         if (_blockReader.HasPartialBlock)
-            throw new StorageCorruptException(sourceName, _blockReader.Offset, "the copy is damaged: other bytes follow its last block");
+            throw new StorageCorruptException(sourceName, _blockReader.NextBlockOffset, "the copy is damaged: other bytes follow its last block");
     }
 
     /// <summary>Makes the file durable with the entries that were loaded, and closes it.</summary>
-    public void Complete() => _builder!.Complete();
+    public void FlushAndClose() => _builder!.FlushAndClose();
 
     public void Dispose() => _builder?.Dispose();
 }

@@ -5,17 +5,17 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Writes a new store file from the entries of a <see cref="DumpEntryScanner"/>. Its pages contain nothing but those entries.</summary>
-/// <remarks>The file is a valid store only after <see cref="Complete"/>, so the caller must give it a temporary name.</remarks>
+/// <remarks>The file is a valid store only after <see cref="FlushAndClose"/>, so the caller must give it a temporary name.</remarks>
 internal sealed class StoreFileBuilder : IDisposable
 {
     // All pages are written by bulk loaders, which bypass the cache.
     private const long CacheBytes = 1 << 20;
-    private const int WriteBackBytes = 4 << 20;
+    private const int WriteBackIntervalBytes = 4 << 20;
 
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
     private readonly FragmentBulkLoader _fragmentLoader;
-    private readonly byte[] _cell;
+    private readonly byte[] _cellBuffer;
     private TreeBulkLoader? _loader;
     private long _writeBackOffset;
     private bool _isWriting = true;
@@ -23,17 +23,17 @@ internal sealed class StoreFileBuilder : IDisposable
     /// <summary>Creates the file, and replaces any leftover of an earlier attempt.</summary>
     public StoreFileBuilder(IStorageDirectory directory, string name, DumpHeader header)
     {
-        using (IStorageFile file = TemporaryFile.Create(directory, name))
-            StoreFile.Initialize(file, header.PageSizeBytes);
+        using (IStorageFile file = AtomicFileWriter.CreateTemporary(directory, name))
+            StoreFileMetaPages.WriteEmptyStore(file, header.PageSizeBytes);
         _store = TreeStore.OpenExisting(directory, name, CacheBytes);
         _transaction = _store.BeginWrite();
         header.MetaFields.CopyTo(_transaction.MetaFields);
-        _transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] = _transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
+        _transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] = _transaction.MetaFields[MetaPage.HasUnpackedValuesFieldIndex] = 0;
         _store.Writer.ValueWriter.Loader = _fragmentLoader = new FragmentBulkLoader(_store.Pages, _transaction);
-        _cell = new byte[header.PageSizeBytes];
+        _cellBuffer = new byte[header.PageSizeBytes];
     }
 
-    /// <summary>The tree of the last entry, or <see cref="DumpEntry.EndMarker"/> once all entries were added.</summary>
+    /// <summary>The tree of the last entry, or <see cref="DumpEntry.EndMarkerTreeId"/> once all entries were added.</summary>
     public int CurrentTreeId { get; private set; } = MvccTreeId.Keys;
 
     /// <summary>Adds the entries of a block.</summary>
@@ -42,26 +42,26 @@ internal sealed class StoreFileBuilder : IDisposable
     {
         while (!entries.IsEmpty)
         {
-            DumpEntry entry = DumpEntry.Take(ref entries);
-            if (CurrentTreeId == DumpEntry.EndMarker || entry.TreeId < CurrentTreeId
-                || entry.TreeId is > MvccTreeId.Blobs and not DumpEntry.EndMarker)
+            DumpEntry entry = DumpEntry.ReadAndAdvance(ref entries);
+            if (CurrentTreeId == DumpEntry.EndMarkerTreeId || entry.TreeId < CurrentTreeId
+                || entry.TreeId is > MvccTreeId.Blobs and not DumpEntry.EndMarkerTreeId)
                 throw new InvalidDataException($"the entries are out of order: tree {entry.TreeId} follows tree {CurrentTreeId}");
             if (entry.TreeId > CurrentTreeId)
                 EndTree();
             CurrentTreeId = entry.TreeId;
-            if (CurrentTreeId != DumpEntry.EndMarker)
+            if (CurrentTreeId != DumpEntry.EndMarkerTreeId)
                 Add(entry);
         }
         // The disk works while the next entries arrive, so the final flush has little left to do.
         IStorageFile file = _store.File.File;
-        if (file.Length - _writeBackOffset < WriteBackBytes)
+        if (file.Length - _writeBackOffset < WriteBackIntervalBytes)
             return;
         file.BeginWriteBack(_writeBackOffset, file.Length - _writeBackOffset);
         _writeBackOffset = file.Length;
     }
 
     /// <summary>Makes the file durable, and closes it.</summary>
-    public void Complete()
+    public void FlushAndClose()
     {
         EndTree();
         _fragmentLoader.Complete();
@@ -98,7 +98,7 @@ internal sealed class StoreFileBuilder : IDisposable
     private void Add(in DumpEntry entry)
     {
         _loader ??= new TreeBulkLoader(_store.Pages, _transaction, CurrentTreeId);
-        if (_loader.Count > 0 && entry.Key.SequenceCompareTo(_loader.LastKey) <= 0)
+        if (_loader.EntryCount > 0 && entry.Key.SequenceCompareTo(_loader.LastKey) <= 0)
             throw new InvalidDataException($"the keys of tree {CurrentTreeId} are out of order");
         if (!DumpEntryValidator.IsValid(entry, out bool embedsPreviousVersion))
             throw new InvalidDataException($"an entry of tree {CurrentTreeId} is malformed");
@@ -107,12 +107,12 @@ internal sealed class StoreFileBuilder : IDisposable
         int length = entry.ValueHeader.Length + (isOverflow ? OverflowReference.SizeBytes : entry.Value.Length);
         if (length > capacity)
             throw new InvalidDataException($"an entry of tree {CurrentTreeId} does not fit in a page");
-        entry.ValueHeader.CopyTo(_cell);
+        entry.ValueHeader.CopyTo(_cellBuffer);
         if (isOverflow)
-            _store.Writer.WriteValue(_transaction, entry.Value).Write(_cell.AsSpan(entry.ValueHeader.Length));
+            _store.Writer.WriteOutOfCellValue(_transaction, entry.Value).Write(_cellBuffer.AsSpan(entry.ValueHeader.Length));
         else
-            entry.Value.CopyTo(_cell.AsSpan(entry.ValueHeader.Length));
-        _loader.Add(entry.Key, _cell.AsSpan(0, length), isOverflow);
-        _transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += embedsPreviousVersion ? 1 : 0;
+            entry.Value.CopyTo(_cellBuffer.AsSpan(entry.ValueHeader.Length));
+        _loader.Add(entry.Key, _cellBuffer.AsSpan(0, length), isOverflow);
+        _transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] += embedsPreviousVersion ? 1 : 0;
     }
 }

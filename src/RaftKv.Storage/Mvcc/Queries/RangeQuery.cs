@@ -60,11 +60,11 @@ public sealed class RangeQuery
     /// <summary>Leave out keys created after this revision; 0: none.</summary>
     public long CreateRevisionMax { get; init; }
 
-    internal bool HasFilter => ModRevisionMin != 0 || ModRevisionMax != 0 || CreateRevisionMin != 0 || CreateRevisionMax != 0;
+    internal bool HasRevisionFilter => ModRevisionMin != 0 || ModRevisionMax != 0 || CreateRevisionMin != 0 || CreateRevisionMax != 0;
 
-    internal bool IsSorted => Order != RangeOrder.None || Target != RangeTarget.Key;
+    internal bool HasExplicitSortOrder => Order != RangeOrder.None || Target != RangeTarget.Key;
 
-    internal bool PassesFilter(long modRevision, long createRevision)
+    internal bool PassesRevisionFilter(long modRevision, long createRevision)
         => (ModRevisionMin == 0 || modRevision >= ModRevisionMin) && (ModRevisionMax == 0 || modRevision <= ModRevisionMax)
         && (CreateRevisionMin == 0 || createRevision >= CreateRevisionMin)
         && (CreateRevisionMax == 0 || createRevision <= CreateRevisionMax);

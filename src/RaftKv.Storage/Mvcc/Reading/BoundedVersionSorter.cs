@@ -12,8 +12,8 @@ internal sealed class BoundedVersionSorter(long bytesMax)
     // Both arrays grow by doubling, so only half of the limit is filled.
     private readonly long _usedBytesMax = Math.Min(bytesMax, Array.MaxLength) / 2;
     private readonly List<Entry> _entries = [];
-    private byte[] _bytes = [];
-    private int _length;
+    private byte[] _keyAndVersionBuffer = [];
+    private int _usedBytes;
     private (long Revision, int SubRevision)? _cutoffPosition;
 
     /// <summary>Whether later versions were dropped since <see cref="Clear"/>.</summary>
@@ -25,45 +25,45 @@ internal sealed class BoundedVersionSorter(long bytesMax)
     public void Clear()
     {
         _entries.Clear();
-        (_length, _cutoffPosition) = (0, null);
+        (_usedBytes, _cutoffPosition) = (0, null);
     }
 
     public void Add(ReadOnlySpan<byte> key, in VersionRecord version)
     {
         if (_cutoffPosition is { } cutoff && version.Position.CompareTo(cutoff) > 0)
             return;
-        int neededBytes = _length + key.Length + VersionRecord.HeaderBytesMax + RetainedValueBytesMax;
-        if (neededBytes > _bytes.Length)
-            Array.Resize(ref _bytes, (int)Math.Max(neededBytes, Math.Min(2L * _bytes.Length, _usedBytesMax)));
-        key.CopyTo(_bytes.AsSpan(_length));
-        int versionLength = version.Value.Length > RetainedValueBytesMax ? 0 : version.Write(_bytes.AsSpan(_length + key.Length));
-        _entries.Add(new Entry(version.ModRevision, version.SubRevision, _length, key.Length, versionLength, version.IsOverflow));
-        _length += key.Length + versionLength;
-        if (_length + ((long)_entries.Count * EntryBytes) > _usedBytesMax && _entries.Count > 1)
+        int neededBytes = _usedBytes + key.Length + VersionRecord.HeaderBytesMax + RetainedValueBytesMax;
+        if (neededBytes > _keyAndVersionBuffer.Length)
+            Array.Resize(ref _keyAndVersionBuffer, (int)Math.Max(neededBytes, Math.Min(2L * _keyAndVersionBuffer.Length, _usedBytesMax)));
+        key.CopyTo(_keyAndVersionBuffer.AsSpan(_usedBytes));
+        int versionLength = version.Value.Length > RetainedValueBytesMax ? 0 : version.Write(_keyAndVersionBuffer.AsSpan(_usedBytes + key.Length));
+        _entries.Add(new Entry(version.ModRevision, version.SubRevision, _usedBytes, key.Length, versionLength, version.IsValueOverflow));
+        _usedBytes += key.Length + versionLength;
+        if (_usedBytes + ((long)_entries.Count * EntryBytes) > _usedBytesMax && _entries.Count > 1)
             DropLaterHalf();
     }
 
     /// <summary>Puts <see cref="Entries"/> in revision order.</summary>
-    public void Sort() => CollectionsMarshal.AsSpan(_entries).Sort();
+    public void SortByRevision() => CollectionsMarshal.AsSpan(_entries).Sort();
 
-    public ReadOnlySpan<byte> KeyOf(Entry entry) => _bytes.AsSpan(entry.Offset, entry.KeyLength);
+    public ReadOnlySpan<byte> KeyOf(Entry entry) => _keyAndVersionBuffer.AsSpan(entry.Offset, entry.KeyLength);
 
     /// <summary>Returns the encoded version. It is empty if the value was too long to keep, so that the version must be looked up again.</summary>
-    public ReadOnlySpan<byte> VersionOf(Entry entry) => _bytes.AsSpan(entry.Offset + entry.KeyLength, entry.VersionLength);
+    public ReadOnlySpan<byte> EncodedVersionOf(Entry entry) => _keyAndVersionBuffer.AsSpan(entry.Offset + entry.KeyLength, entry.VersionLength);
 
     private void DropLaterHalf()
     {
-        Sort();
+        SortByRevision();
         _cutoffPosition = _entries[(_entries.Count / 2) - 1].Position;
         CollectionsMarshal.SetCount(_entries, _entries.Count / 2);
         Span<Entry> remainingEntries = CollectionsMarshal.AsSpan(_entries);
         remainingEntries.Sort(static (left, right) => left.Offset.CompareTo(right.Offset));
-        _length = 0;
+        _usedBytes = 0;
         foreach (ref Entry entry in remainingEntries)
         {
-            _bytes.AsSpan(entry.Offset, entry.KeyLength + entry.VersionLength).CopyTo(_bytes.AsSpan(_length));
-            entry = entry with { Offset = _length };
-            _length += entry.KeyLength + entry.VersionLength;
+            _keyAndVersionBuffer.AsSpan(entry.Offset, entry.KeyLength + entry.VersionLength).CopyTo(_keyAndVersionBuffer.AsSpan(_usedBytes));
+            entry = entry with { Offset = _usedBytes };
+            _usedBytes += entry.KeyLength + entry.VersionLength;
         }
     }
 

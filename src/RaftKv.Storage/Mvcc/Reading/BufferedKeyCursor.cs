@@ -7,9 +7,9 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="recentOnly">Whether to read only <see cref="MvccTreeId.BufferedKeys"/>.</param>
 internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly = false)
 {
-    private readonly SourceCursor _recentCursor = new(versions, MvccTreeId.BufferedKeys);
-    private readonly SourceCursor _olderCursor = new(versions, MvccTreeId.OlderBufferedKeys);
-    private SourceCursor? _currentCursor;    // the cursor that has the current key; null after the last key
+    private readonly SingleTreeCursor _recentCursor = new(versions, MvccTreeId.BufferedKeys);
+    private readonly SingleTreeCursor _olderCursor = new(versions, MvccTreeId.OlderBufferedKeys);
+    private SingleTreeCursor? _currentCursor;    // the cursor that has the current key; null after the last key
     private bool _hasBegun;
 
     public bool IsValid => _currentCursor is not null;
@@ -21,20 +21,20 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
     public ReadOnlySpan<byte> Generation => _currentCursor!.Generation;
 
     /// <summary>The current key's newest version. It is valid until the reader's access ends.</summary>
-    public ReadOnlySpan<byte> Version => BufferedVersionLookup.Get(versions.Reader, versions.Trees, Key, Generation);
+    public ReadOnlySpan<byte> NewestVersionBytes => BufferedVersionLookup.GetFromGeneration(versions.Reader, versions.Trees, Key, Generation);
 
     public void SeekAtLeast(ReadOnlySpan<byte> key)
     {
         _recentCursor.SeekAtLeast(key);
         if (!recentOnly)
             _olderCursor.SeekAtLeast(key);
-        SelectSmallest();
+        SelectCursorWithSmallerKey();
     }
 
     public void MoveNext()
     {
         _currentCursor!.MoveNext();
-        SelectSmallest();
+        SelectCursorWithSmallerKey();
     }
 
     /// <summary>Advances to a key, and returns whether the key has a waiting version. Successive calls must pass ascending keys.</summary>
@@ -54,7 +54,7 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
     }
 
     // Selects the cursor with the smaller key. If both have the same key, the entry in BufferedKeys is newer and wins.
-    private void SelectSmallest()
+    private void SelectCursorWithSmallerKey()
     {
         int comparison = !_olderCursor.IsValid ? -1 : !_recentCursor.IsValid ? 1 : _recentCursor.Key.SequenceCompareTo(_olderCursor.Key);
         if (comparison == 0)
@@ -63,10 +63,10 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
         _currentCursor = _currentCursor.IsValid ? _currentCursor : null;
     }
 
-    private sealed class SourceCursor(VersionReader versions, int treeId)
+    private sealed class SingleTreeCursor(VersionReader versions, int treeId)
     {
         private readonly TreeCursor _cursor = new(versions.Reader, versions.Trees[treeId].Root);
-        private readonly byte[] _generation = new byte[BufferedVersionLookup.GenerationBytes];
+        private readonly byte[] _generation = new byte[BufferedVersionLookup.GenerationPrefixBytes];
         private byte[] _key = [];
         private int _keyLength;
 
@@ -85,7 +85,7 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
             IsValid = hasEntry;
             if (!hasEntry)
                 return;
-            _keyLength = _cursor.CopyKey(ScratchBuffer.Reserve(ref _key, _cursor.KeyLength));
+            _keyLength = _cursor.CopyKey(ScratchBuffer.EnsureCapacity(ref _key, _cursor.KeyLength));
             _cursor.Value.CopyTo(_generation);
         }
     }

@@ -10,118 +10,119 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange = null)
 {
     // The initial read-ahead is small, because most scans end after a few changes.
-    private const int ReadAheadMin = 8;
-    private const int ReadAheadMax = 128;
+    private const int ReadAheadChangesMin = 8;
+    private const int ReadAheadChangesMax = 128;
     private const int NoIndex = -1;
 
     private readonly TreeCursor _revisions = new(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-    private readonly VersionFinder _finder = new(versions);
-    private Change[] _changes = [];
+    private readonly PastVersionFinder _finder = new(versions);
+    private ReadAheadChange[] _changes = [];
     private int[] _lastIndexByBucket = [];      // for each hash bucket, the last change with a key in it
-    private byte[] _bytes = [];
+    private byte[] _readAheadBuffer = [];
     private byte[] _key = [];
-    private int _length;
-    private int _count;
-    private int _index;
+    private int _usedBytes;
+    private int _changeCount;
+    private int _currentChangeIndex;
     private bool _hasMore;
 
     // The location of bytes that were copied from a page into the buffer. A length of 0 means none.
     private readonly record struct BufferSlice(int Start, int Length, bool IsOverflow);
 
-    private record struct Change(
-        long Revision, int SubRevision, ChangeKind Kind, BufferSlice Key, BufferSlice Version, BufferSlice PreviousVersion, bool IsNewest,
-        int PreviousInBucket);
+    private record struct ReadAheadChange(
+        long Revision, int SubRevision, ChangeKind Kind, BufferSlice Key, BufferSlice Version, BufferSlice PreviousVersion, bool IsNewestVersionOfKey,
+        int PreviousIndexInHashBucket);
 
-    public long Revision => _changes[_index].Revision;
+    public long Revision => _changes[_currentChangeIndex].Revision;
 
-    public int SubRevision => _changes[_index].SubRevision;
+    public int SubRevision => _changes[_currentChangeIndex].SubRevision;
 
-    public ChangeKind Kind => _changes[_index].Kind;
+    public ChangeKind Kind => _changes[_currentChangeIndex].Kind;
 
-    public ReadOnlySpan<byte> Key => BytesOf(_changes[_index].Key);
+    public ReadOnlySpan<byte> Key => BytesOf(_changes[_currentChangeIndex].Key);
 
     /// <summary>Whether the key is in the wanted range. For other keys, only the change's revision, order, kind and key are available.</summary>
-    public bool IsInRange => RangeContains(Key);
+    public bool IsKeyInRange => RangeContains(Key);
 
     /// <summary>Whether the change created its key's newest version in this view.</summary>
-    public bool IsNewest => _changes[_index].IsNewest;
+    public bool IsNewestVersionOfKey => _changes[_currentChangeIndex].IsNewestVersionOfKey;
 
     /// <summary>The version or tombstone that the change created. It is valid until the scan moves.</summary>
     public VersionRecord Version => Kind == ChangeKind.Delete
         ? new VersionRecord { ModRevision = Revision, SubRevision = SubRevision }
-        : ParseRecord(_changes[_index].Version);
+        : ParseRecord(_changes[_currentChangeIndex].Version);
 
     /// <summary>Moves to the first change at or after a revision and order.</summary>
     public bool SeekAtLeast(long revision, int subRevision)
     {
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-        HistoryKeyCodec.WriteSuffix(position, revision, subRevision);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        HistoryKeyCodec.WriteRevisionSuffix(position, revision, subRevision);
         _hasMore = _revisions.SeekAtLeast(position);
         return ReadAhead();
     }
 
-    public bool MoveNext() => ++_index < _count || ReadAhead();
+    public bool MoveNext() => ++_currentChangeIndex < _changeCount || ReadAhead();
 
     /// <summary>Gets the key's version before the current change's revision. Returns false if there was none.</summary>
-    public bool TryGetPrevious(out VersionRecord previous)
+    public bool TryGetPreviousVersion(out VersionRecord previous)
     {
-        Change change = _changes[_index];
+        ReadAheadChange change = _changes[_currentChangeIndex];
         previous = change.PreviousVersion.Length > 0 ? ParseRecord(change.PreviousVersion) : default;
         // A revision may change a key several times.
         if (change.PreviousVersion.Length > 0 && previous.ModRevision < change.Revision)
             return true;
-        return _finder.TryFind(Key, (change.Revision - 1, int.MaxValue), out previous) && !previous.IsDeletion;
+        return _finder.TryFindAtOrBefore(Key, (change.Revision - 1, int.MaxValue), out previous) && !previous.IsDeletion;
     }
 
     private bool RangeContains(ReadOnlySpan<byte> key) => keyRange is null || keyRange.Value.Contains(key);
 
-    private ReadOnlySpan<byte> BytesOf(BufferSlice slice) => _bytes.AsSpan(slice.Start, slice.Length);
+    private ReadOnlySpan<byte> BytesOf(BufferSlice slice) => _readAheadBuffer.AsSpan(slice.Start, slice.Length);
 
     private VersionRecord ParseRecord(BufferSlice slice) => VersionRecord.Parse(BytesOf(slice), slice.IsOverflow);
 
     private bool ReadAhead()
     {
-        _index = _count = _length = 0;
-        if (_changes.Length < ReadAheadMax)
+        _currentChangeIndex = _changeCount = _usedBytes = 0;
+        if (_changes.Length < ReadAheadChangesMax)
         {
-            _changes = new Change[Math.Max(ReadAheadMin, 4 * _changes.Length)];
+            _changes = new ReadAheadChange[Math.Max(ReadAheadChangesMin, 4 * _changes.Length)];
             _lastIndexByBucket = new int[_changes.Length];
         }
         _lastIndexByBucket.AsSpan().Fill(NoIndex);
-        for (; _hasMore && _count < _changes.Length; _hasMore = _revisions.MoveNext())
+        for (; _hasMore && _changeCount < _changes.Length; _hasMore = _revisions.MoveNext())
         {
             versions.Reader.Pin();
             BufferCurrentChange();
         }
-        for (int i = 0; i < _count; i++)
+        for (int i = 0; i < _changeCount; i++)
             ResolveVersion(ref _changes[i]);
-        return _count > 0;
+        return _changeCount > 0;
     }
 
     private void BufferCurrentChange()
     {
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         _revisions.CopyKey(position);
-        (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
-        RevisionEntry entry = RevisionEntry.FromCursor(_revisions);
+        (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
+        RevisionsTreeEntry entry = RevisionsTreeEntry.FromCursor(_revisions);
         ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
         BufferSlice previousVersion = default;
         int previousIndex = NoIndex;
         if (RangeContains(key))
         {
-            previousVersion = entry.HasPreviousVersion ? Copy(entry.PreviousVersionBytes, entry.IsPreviousValueOverflow) : default;
-            previousIndex = LinkIntoBucket(key);
+            previousVersion = entry.HasPreviousVersion ? CopyToBuffer(entry.PreviousVersionBytes, entry.IsPreviousValueOverflow) : default;
+            previousIndex = LinkIntoHashBucket(key);
             AssignVersionToEarlierChange(key, previousIndex, previousVersion);
         }
-        _changes[_count++] = new Change(revision, subRevision, entry.Kind, Copy(key, false), default, previousVersion, false, previousIndex);
+        _changes[_changeCount++] = new ReadAheadChange(
+            revision, subRevision, entry.Kind, CopyToBuffer(key, false), default, previousVersion, false, previousIndex);
     }
 
     // Links the new change at the head of its hash bucket, and returns the previous head.
-    private int LinkIntoBucket(ReadOnlySpan<byte> key)
+    private int LinkIntoHashBucket(ReadOnlySpan<byte> key)
     {
         ref int lastIndexInBucket = ref _lastIndexByBucket[Crc32C.Compute(0, key) % (uint)_lastIndexByBucket.Length];
         int previousIndex = lastIndexInBucket;
-        lastIndexInBucket = _count;
+        lastIndexInBucket = _changeCount;
         return previousIndex;
     }
 
@@ -130,31 +131,31 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
         if (previousVersion.Length == 0)
             return;
         while (previousIndex != NoIndex && !BytesOf(_changes[previousIndex].Key).SequenceEqual(key))
-            previousIndex = _changes[previousIndex].PreviousInBucket;
+            previousIndex = _changes[previousIndex].PreviousIndexInHashBucket;
         if (previousIndex != NoIndex
             && ParseRecord(previousVersion).Position == (_changes[previousIndex].Revision, _changes[previousIndex].SubRevision))
             _changes[previousIndex].Version = previousVersion;
     }
 
-    private void ResolveVersion(ref Change change)
+    private void ResolveVersion(ref ReadAheadChange change)
     {
         if (change.Kind == ChangeKind.Delete || change.Version.Length > 0 || !RangeContains(BytesOf(change.Key)))
             return;
         versions.Reader.Pin();
         (long, int) position = (change.Revision, change.SubRevision);
-        change.IsNewest = versions.TryGetNewest(BytesOf(change.Key), out VersionRecord foundVersion) && foundVersion.Position == position;
-        if (!change.IsNewest)
-            Invariant.Check(_finder.TryFind(BytesOf(change.Key), position, out foundVersion) && foundVersion.Position == position);
-        ScratchBuffer.Reserve(ref _key, VersionRecord.HeaderBytesMax + foundVersion.Value.Length);
-        change.Version = Copy(_key.AsSpan(0, foundVersion.Write(_key)), foundVersion.IsOverflow);
+        change.IsNewestVersionOfKey = versions.TryGetNewest(BytesOf(change.Key), out VersionRecord foundVersion) && foundVersion.Position == position;
+        if (!change.IsNewestVersionOfKey)
+            Invariant.Check(_finder.TryFindAtOrBefore(BytesOf(change.Key), position, out foundVersion) && foundVersion.Position == position);
+        ScratchBuffer.EnsureCapacity(ref _key, VersionRecord.HeaderBytesMax + foundVersion.Value.Length);
+        change.Version = CopyToBuffer(_key.AsSpan(0, foundVersion.Write(_key)), foundVersion.IsValueOverflow);
     }
 
-    private BufferSlice Copy(ReadOnlySpan<byte> bytes, bool isOverflow)
+    private BufferSlice CopyToBuffer(ReadOnlySpan<byte> bytes, bool isOverflow)
     {
-        if (_length + bytes.Length > _bytes.Length)
-            Array.Resize(ref _bytes, Math.Max(_length + bytes.Length, 2 * _bytes.Length));
-        bytes.CopyTo(_bytes.AsSpan(_length));
-        _length += bytes.Length;
-        return new BufferSlice(_length - bytes.Length, bytes.Length, isOverflow);
+        if (_usedBytes + bytes.Length > _readAheadBuffer.Length)
+            Array.Resize(ref _readAheadBuffer, Math.Max(_usedBytes + bytes.Length, 2 * _readAheadBuffer.Length));
+        bytes.CopyTo(_readAheadBuffer.AsSpan(_usedBytes));
+        _usedBytes += bytes.Length;
+        return new BufferSlice(_usedBytes - bytes.Length, bytes.Length, isOverflow);
     }
 }

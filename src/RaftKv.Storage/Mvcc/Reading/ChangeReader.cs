@@ -27,7 +27,7 @@ internal sealed class ChangeReader(VersionReader versions)
                 totalsBeforeRevision = (_changes.Count, bytes);
             lastRevision = cursor.Revision;
             scannedCount++;
-            if (!cursor.IsInRange)
+            if (!cursor.IsKeyInRange)
                 continue;
             KeyValue current = versions.Materialize(cursor.Key, cursor.Version, keysOnly: false);
             KeyValue? previous = query.WithPrevious ? ReadPreviousVersion(cursor) : null;
@@ -45,7 +45,7 @@ internal sealed class ChangeReader(VersionReader versions)
 
     // Returns the key's version in the previous revision. As in etcd, it is unavailable once that revision is compacted.
     private KeyValue? ReadPreviousVersion(ChangeCursor cursor)
-        => cursor.Revision > versions.CompactedRevision && cursor.TryGetPrevious(out VersionRecord previous)
+        => cursor.Revision > versions.CompactedRevision && cursor.TryGetPreviousVersion(out VersionRecord previous)
             ? versions.Materialize(cursor.Key, previous, keysOnly: false)
             : null;
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal sealed class CompactedVersionCursor(VersionReader versions, long liveAtRevision, long sortBytesMax)
 {
-    private readonly VersionFinder _finder = new(versions);
+    private readonly PastVersionFinder _finder = new(versions);
     private readonly BoundedVersionSorter _sorter = new(sortBytesMax);
     private BoundedVersionSorter.Entry _current;
     private int _nextIndex;
@@ -30,9 +30,10 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
     public VersionRecord ReadRecord()
     {
         if (_current.VersionLength > 0)
-            return VersionRecord.Parse(_sorter.VersionOf(_current), _current.IsOverflow);
+            return VersionRecord.Parse(_sorter.EncodedVersionOf(_current), _current.IsOverflow);
         versions.Reader.Pin();
-        Invariant.Check(_finder.TryFind(Key, _current.Position, out VersionRecord foundVersion) && foundVersion.Position == _current.Position);
+        Invariant.Check(
+            _finder.TryFindAtOrBefore(Key, _current.Position, out VersionRecord foundVersion) && foundVersion.Position == _current.Position);
         return foundVersion;
     }
 
@@ -43,7 +44,7 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
         try
         {
             bool hasNext = MoveNext();
-            version = hasNext ? versions.Copy(Key, ReadRecord(), ref _scratch) : default;
+            version = hasNext ? versions.CopyToScratch(Key, ReadRecord(), ref _scratch) : default;
             return hasNext;
         }
         finally
@@ -56,13 +57,13 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
     {
         long compactedRevision = versions.CompactedRevision;
         _sorter.Clear();
-        for (VersionCursor cursor = versions.Scan(new KeyInterval(default, new byte[1]), liveAtRevision); cursor.MoveNext();)
+        for (RangeAtRevisionCursor cursor = versions.Scan(new KeyInterval(default, new byte[1]), liveAtRevision); cursor.MoveNext();)
         {
             VersionRecord record = cursor.Record;
             if (record.Position.CompareTo(_current.Position) > 0 && record.ModRevision <= compactedRevision)
                 _sorter.Add(cursor.Key, record);
         }
-        _sorter.Sort();
+        _sorter.SortByRevision();
         (_nextIndex, _hasMoreBatches) = (0, _sorter.HasDroppedVersions);
     }
 }

@@ -9,14 +9,14 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBytesMax)
 {
     private const int EtcdKeyBytesMax = 18;
-    private const int RecordsMin = 16;
-    private const int RecordsMax = 8 << 20;
+    private const int RecordsPerPassMin = 16;
+    private const int RecordsPerPassMax = 8 << 20;
 
     // A checksum entry has 24 bytes, and the growing list leaves the same amount as garbage.
-    private const int BytesPerRecord = 48;
+    private const int MemoryBytesPerRecord = 48;
 
     private readonly OrderedChecksumCombiner _combiner = new(
-        1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / BytesPerRecord, RecordsMin, RecordsMax)));
+        1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / MemoryBytesPerRecord, RecordsPerPassMin, RecordsPerPassMax)));
     private readonly byte[] _etcdKey = new byte[EtcdKeyBytesMax];
     private byte[] _etcdValue = new byte[4096];
 
@@ -35,8 +35,8 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
         bool hasAnyKey = versions.Scan(new KeyInterval(default, new byte[1]), lastRevision).MoveNext();
         hash = Crc32C.Compute("key"u8);
         do
-            new UnsortedVersionWalker(versions).Walk(hasAnyKey ? lastRevision : versions.CompactedRevision, lastRevision, Add);
-        while (_combiner.Append(ref hash));
+            new StorageOrderVersionWalker(versions).Walk(hasAnyKey ? lastRevision : versions.CompactedRevision, lastRevision, Add);
+        while (_combiner.AppendPassToChecksum(ref hash));
         return RevisionStatus.Ok;
     }
 
@@ -68,7 +68,7 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
         if (valueLength > 0)
         {
             int startOffset = length;
-            Reserve(length + valueLength + 16);
+            EnsureValueCapacity(length + valueLength + 16);
             _etcdValue[length++] = 5 << 3 | 2;
             WriteVarint(ref length, (ulong)valueLength);
             Span<byte> value = _etcdValue.AsSpan(length, valueLength);
@@ -82,7 +82,7 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
     {
         if (bytes.IsEmpty)
             return;
-        Reserve(length + bytes.Length + 16);
+        EnsureValueCapacity(length + bytes.Length + 16);
         _etcdValue[length++] = (byte)(field << 3 | 2);
         WriteVarint(ref length, (ulong)bytes.Length);
         bytes.CopyTo(_etcdValue.AsSpan(length));
@@ -93,14 +93,14 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
     {
         if (number == 0)
             return;
-        Reserve(length + 16);
+        EnsureValueCapacity(length + 16);
         _etcdValue[length++] = (byte)(field << 3);
         WriteVarint(ref length, (ulong)number);
     }
 
     private void WriteVarint(ref int length, ulong number) => length += Varints.Write(_etcdValue.AsSpan(length), number);
 
-    private void Reserve(int bytes)
+    private void EnsureValueCapacity(int bytes)
     {
         if (_etcdValue.Length < bytes)
             Array.Resize(ref _etcdValue, Math.Max(bytes, 2 * _etcdValue.Length));

@@ -8,7 +8,7 @@ internal static class LeaseIndex
 {
     public const int LeaseIdBytes = 8;
 
-    public static int WriteKey(Span<byte> destination, long leaseId, ReadOnlySpan<byte> key)
+    public static int EncodeIndexKey(Span<byte> destination, long leaseId, ReadOnlySpan<byte> key)
     {
         BinaryPrimitives.WriteInt64BigEndian(destination, leaseId);
         key.CopyTo(destination[LeaseIdBytes..]);
@@ -20,7 +20,7 @@ internal static class LeaseIndex
     {
         var keys = new List<ReadOnlyMemory<byte>>();
         var startKey = new byte[LeaseIdBytes + from.Length];
-        WriteKey(startKey, leaseId, from);
+        EncodeIndexKey(startKey, leaseId, from);
         versions.Reader.Pin();
         try
         {

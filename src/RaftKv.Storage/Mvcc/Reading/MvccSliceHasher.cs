@@ -23,14 +23,14 @@ internal sealed class MvccSliceHasher : IDisposable
     private const int BufferBytes = 4096;
 
     private readonly VersionReader _versions;
-    private readonly long _bytesMax;
+    private readonly long _sliceBytesMax;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(BufferBytes);
     private int _bufferedBytes;
-    private byte[] _value = [];
-    private long _bytesLeft;
+    private byte[] _valueBuffer = [];
+    private long _sliceBytesLeft;
 
-    public MvccSliceHasher(VersionReader versions, long bytesMax) => (_versions, _bytesMax) = (versions, bytesMax);
+    public MvccSliceHasher(VersionReader versions, long bytesMax) => (_versions, _sliceBytesMax) = (versions, bytesMax);
 
     /// <summary>Hashes one slice.</summary>
     /// <param name="from">The slice's start. An empty or unrecognized value means the start of the store.</param>
@@ -40,8 +40,8 @@ internal sealed class MvccSliceHasher : IDisposable
         Append(_versions.Revision);
         Append(_versions.CompactedRevision);
         AppendBytes(from);
-        _bytesLeft = Math.Max(1, _bytesMax);
-        bool isHistory = from.Length == 1 + HistoryKeyCodec.SuffixBytes && from[0] == HistoryPhaseTag;
+        _sliceBytesLeft = Math.Max(1, _sliceBytesMax);
+        bool isHistory = from.Length == 1 + HistoryKeyCodec.RevisionSuffixBytes && from[0] == HistoryPhaseTag;
         ReadOnlySpan<byte> key = from.Length > 0 && from[0] == KeysPhaseTag ? from[1..] : default;
         byte[]? nextKey = isHistory ? null : HashKeys(key);
         nextPosition = nextKey ?? HashHistory(isHistory ? from[1..] : default) ?? [];
@@ -55,11 +55,11 @@ internal sealed class MvccSliceHasher : IDisposable
     // Hashes keys. Returns the start of the next slice, or null after the last key.
     private byte[]? HashKeys(ReadOnlySpan<byte> from)
     {
-        VersionCursor newestVersions = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
+        RangeAtRevisionCursor newestVersions = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
         while (newestVersions.MoveNext())
         {
             _versions.Reader.Pin();
-            if (_bytesLeft <= 0)
+            if (_sliceBytesLeft <= 0)
                 return [KeysPhaseTag, .. newestVersions.Key];
             AppendBytes(newestVersions.Key);
             AppendVersion(newestVersions.Record);
@@ -72,16 +72,16 @@ internal sealed class MvccSliceHasher : IDisposable
     private byte[]? HashHistory(ReadOnlySpan<byte> from)
     {
         (long Revision, int SubRevision) position = (_versions.CompactedRevision + 1, 0);
-        if (!from.IsEmpty && HistoryKeyCodec.ReadSuffix(from).CompareTo(position) > 0)
-            position = HistoryKeyCodec.ReadSuffix(from);
+        if (!from.IsEmpty && HistoryKeyCodec.ReadRevisionSuffix(from).CompareTo(position) > 0)
+            position = HistoryKeyCodec.ReadRevisionSuffix(from);
         var changes = new ChangeCursor(_versions);
         for (bool hasChange = changes.SeekAtLeast(position.Revision, position.SubRevision); hasChange; hasChange = changes.MoveNext())
         {
-            if (_bytesLeft <= 0)
+            if (_sliceBytesLeft <= 0)
             {
-                var nextPosition = new byte[1 + HistoryKeyCodec.SuffixBytes];
+                var nextPosition = new byte[1 + HistoryKeyCodec.RevisionSuffixBytes];
                 nextPosition[0] = HistoryPhaseTag;
-                HistoryKeyCodec.WriteSuffix(nextPosition.AsSpan(1), changes.Revision, changes.SubRevision);
+                HistoryKeyCodec.WriteRevisionSuffix(nextPosition.AsSpan(1), changes.Revision, changes.SubRevision);
                 return nextPosition;
             }
             Append(changes.Revision);
@@ -89,7 +89,7 @@ internal sealed class MvccSliceHasher : IDisposable
             Append((long)changes.Kind);
             AppendBytes(changes.Key);
             // The newest version is among the keys, and was hashed there.
-            if (!changes.IsNewest)
+            if (!changes.IsNewestVersionOfKey)
                 AppendVersion(changes.Version);
         }
         return null;
@@ -102,21 +102,21 @@ internal sealed class MvccSliceHasher : IDisposable
         Append(record.CreateRevision);
         Append(record.Version);
         Append(record.LeaseId);
-        if (!record.IsOverflow)
+        if (!record.IsValueOverflow)
         {
             AppendBytes(record.Value);
             return;
         }
         int length = checked((int)record.ValueLength);
-        ScratchBuffer.Reserve(ref _value, length);
-        record.CopyValue(_versions.Reader, _versions.Trees, _value.AsSpan(0, length));
-        AppendBytes(_value.AsSpan(0, length));
+        ScratchBuffer.EnsureCapacity(ref _valueBuffer, length);
+        record.CopyValue(_versions.Reader, _versions.Trees, _valueBuffer.AsSpan(0, length));
+        AppendBytes(_valueBuffer.AsSpan(0, length));
     }
 
     private void AppendBytes(ReadOnlySpan<byte> bytes)
     {
         Append(bytes.Length);
-        _bytesLeft -= bytes.Length + EntryOverheadBytes / 2;
+        _sliceBytesLeft -= bytes.Length + EntryOverheadBytes / 2;
         if (bytes.Length > BufferBytes - _bufferedBytes)
             FlushBuffer();
         if (bytes.Length > BufferBytes)

@@ -12,7 +12,7 @@ internal static class NamedBlobReader
         try
         {
             PagePointer root = versions.Trees[MvccTreeId.Blobs].Root;
-            if (!TreeReader.TryGet(versions.Reader, root, name, out ReadOnlySpan<byte> value, out bool isOverflow))
+            if (!TreePointReader.TryGet(versions.Reader, root, name, out ReadOnlySpan<byte> value, out bool isOverflow))
                 return null;
             return Copy(versions, value, isOverflow);
         }
@@ -37,7 +37,7 @@ internal static class NamedBlobReader
                 if (!name.AsSpan().StartsWith(prefix))
                     break;
                 if (isFirstPage || !afterName.SequenceEqual(name))
-                    blobs.Add(new NamedBlob(name, Copy(versions, cursor.Value, cursor.IsOverflow)));
+                    blobs.Add(new NamedBlob(name, Copy(versions, cursor.Value, cursor.IsValueOverflow)));
             }
             return blobs;
         }
@@ -49,7 +49,7 @@ internal static class NamedBlobReader
 
     private static byte[] Copy(VersionReader versions, ReadOnlySpan<byte> value, bool isOverflow)
     {
-        var record = new VersionRecord { Value = value, IsOverflow = isOverflow };
+        var record = new VersionRecord { Value = value, IsValueOverflow = isOverflow };
         var blob = new byte[record.ValueLength];
         record.CopyValue(versions.Reader, versions.Trees, blob);
         return blob;

@@ -47,7 +47,7 @@ internal sealed class OrderedChecksumCombiner(long recordsMax)
     /// <summary>Extends a checksum with the records of this pass.</summary>
     /// <param name="checksum">The checksum of all earlier data.</param>
     /// <returns>True if records were dropped, so that another pass is needed.</returns>
-    public bool Append(ref uint checksum)
+    public bool AppendPassToChecksum(ref uint checksum)
     {
         _checksums.Sort();
         foreach (RecordChecksum entry in _checksums)

@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query, long revision)
 {
     // The minimum number of pairs beyond the limit before they are sorted and discarded during the scan.
-    private const int ExcessItemsMin = 64;
+    private const int ExcessItemsBeforeTrimMin = 64;
     private const long BufferedValueBytesMax = 16 << 20;
 
     private readonly long _limit = query.Limit > 0 ? query.Limit : long.MaxValue;
@@ -16,7 +16,7 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
 
     public RangeResult Collect(KeyInterval interval)
     {
-        VersionCursor cursor = versions.Scan(interval, revision);
+        RangeAtRevisionCursor cursor = versions.Scan(interval, revision);
         long valueBytesMax = query.KeysOnly && query.Target != RangeTarget.Value ? 0 : Math.Min(BufferedValueBytesMax, _bytesMax);
         var items = new List<KeyValue>();
         (long count, long keyBytes, long valueBytes) = (0, 0, 0);
@@ -24,22 +24,22 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
         {
             count++;
             VersionRecord record = cursor.Record;
-            if (!query.PassesFilter(record.ModRevision, record.CreateRevision))
+            if (!query.PassesRevisionFilter(record.ModRevision, record.CreateRevision))
                 continue;
             items.Add(versions.Materialize(cursor.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
-            keyBytes += KeyBytes(items[^1]);
+            keyBytes += ItemBytesWithoutValue(items[^1]);
             valueBytes += items[^1].Value.Length;
             // Keep one pair beyond the limit, to detect that there are more.
-            if ((items.Count - ExcessItemsMin) / 2 > _limit)
+            if ((items.Count - ExcessItemsBeforeTrimMin) / 2 > _limit)
             {
                 items = SortAndTake(items, _limit + 1);
-                (keyBytes, valueBytes) = (items.Sum(KeyBytes), items.Sum(item => (long)item.Value.Length));
+                (keyBytes, valueBytes) = (items.Sum(ItemBytesWithoutValue), items.Sum(item => (long)item.Value.Length));
             }
-            if ((keyBytes - (ExcessItemsMin * MvccStore.KeyBytesMax)) / 2 > _bytesMax)
+            if ((keyBytes - (ExcessItemsBeforeTrimMin * MvccStore.KeyBytesMax)) / 2 > _bytesMax)
                 return TruncatedResult(RangeKeyCounter.CountAtRevision(versions, interval, revision));
         }
         List<KeyValue> topItems = SortAndTake(items, _limit);
-        if (topItems.Sum(item => KeyBytes(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
+        if (topItems.Sum(item => ItemBytesWithoutValue(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
             return TruncatedResult(count);
         return new RangeResult(
             RevisionStatus.Ok, topItems.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), count, items.Count > _limit);
@@ -47,7 +47,7 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
 
     private static RangeResult TruncatedResult(long count) => new(RevisionStatus.Ok, [], count, more: true) { IsCut = true };
 
-    private static long KeyBytes(KeyValue item) => RangeResult.PairBytes + item.Key.Length;
+    private static long ItemBytesWithoutValue(KeyValue item) => RangeResult.PairBytes + item.Key.Length;
 
     private List<KeyValue> SortAndTake(List<KeyValue> items, long countMax)
     {
@@ -78,7 +78,7 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
         if (item.Value.Length == item.ValueLength)
             return item;
         versions.Reader.Pin();
-        VersionCursor cursor = versions.Scan(new KeyInterval(item.Key, default), revision);
+        RangeAtRevisionCursor cursor = versions.Scan(new KeyInterval(item.Key, default), revision);
         Invariant.Check(cursor.MoveNext());
         return versions.Materialize(cursor.Key, cursor.Record, keysOnly: false);
     }

@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class SupersededVersionIndex
 {
     private readonly VersionReader _versions;
-    private readonly VersionFinder _finder;
+    private readonly PastVersionFinder _finder;
     private readonly (long Revision, int SubRevision, int SuccessorIndexPlusOne)[] _changes = new (long, int, int)[256];
     private readonly int _count;
 
@@ -18,16 +18,16 @@ internal sealed class SupersededVersionIndex
     /// <param name="from">The first revision to index.</param>
     public SupersededVersionIndex(VersionReader versions, long from)
     {
-        (_versions, _finder) = (versions, new VersionFinder(versions));
+        (_versions, _finder) = (versions, new PastVersionFinder(versions));
         var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-        HistoryKeyCodec.WriteSuffix(position, from, 0);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        HistoryKeyCodec.WriteRevisionSuffix(position, from, 0);
         for (bool hasChange = changes.SeekAtLeast(position); hasChange; hasChange = changes.MoveNext())
         {
             versions.Reader.Pin();
             changes.CopyKey(position);
-            (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
-            RevisionEntry change = RevisionEntry.FromCursor(changes);
+            (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
+            RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(changes);
             if (change.HasPreviousVersion && IndexOf(change.PreviousVersion.Position) is >= 0 and var creatorIndex)
                 _changes[creatorIndex].SuccessorIndexPlusOne = _count + 1;
             if (_count == _changes.Length)
@@ -39,22 +39,24 @@ internal sealed class SupersededVersionIndex
     /// <summary>Returns the version that a put created. It is valid until the reader's next access.</summary>
     /// <param name="changeIndex">The put's position among the indexed changes.</param>
     /// <param name="key">Its key.</param>
-    public VersionRecord Find(int changeIndex, ReadOnlySpan<byte> key)
+    public VersionRecord FindVersionCreatedBy(int changeIndex, ReadOnlySpan<byte> key)
     {
         (long revision, int subRevision, int successorIndexPlusOne) = _changes[changeIndex];
         _versions.Reader.Pin();
         VersionRecord foundVersion;
         if (successorIndexPlusOne > 0)
         {
-            Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-            HistoryKeyCodec.WriteSuffix(position, _changes[successorIndexPlusOne - 1].Revision, _changes[successorIndexPlusOne - 1].SubRevision);
-            Invariant.Check(TreeReader.TryGet(
+            Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+            HistoryKeyCodec.WriteRevisionSuffix(
+                position, _changes[successorIndexPlusOne - 1].Revision, _changes[successorIndexPlusOne - 1].SubRevision);
+            Invariant.Check(TreePointReader.TryGet(
                 _versions.Reader, _versions.Trees[MvccTreeId.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isOverflow));
-            return RevisionEntry.Parse(value, isOverflow).PreviousVersion;
+            return RevisionsTreeEntry.Parse(value, isOverflow).PreviousVersion;
         }
         // No later change stores the version, so it is either the newest version or in the history tree.
         if (!_versions.TryGetNewest(key, out foundVersion) || foundVersion.Position != (revision, subRevision))
-            Invariant.Check(_finder.TryFind(key, (revision, subRevision), out foundVersion) && foundVersion.Position == (revision, subRevision));
+            Invariant.Check(
+                _finder.TryFindAtOrBefore(key, (revision, subRevision), out foundVersion) && foundVersion.Position == (revision, subRevision));
         return foundVersion;
     }
 

@@ -38,7 +38,7 @@ internal sealed class TransientValueMatcher
     private ReadOnlySpan<byte> ReadValue(TreeTransaction transaction, scoped in VersionRecord version)
     {
         int length = checked((int)version.ValueLength);
-        version.CopyValue(transaction.Reader, transaction.Trees, ScratchBuffer.Reserve(ref _value, length));
+        version.CopyValue(transaction.Reader, transaction.Trees, ScratchBuffer.EnsureCapacity(ref _value, length));
         return _value.AsSpan(0, length);
     }
 }

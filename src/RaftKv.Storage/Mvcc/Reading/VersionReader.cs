@@ -12,11 +12,11 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
 
     public long[] MetaFields => metaFields;
 
-    public long Revision => metaFields[MvccMetaField.Revision] + 1;
+    public long Revision => metaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1;
 
-    public long CompactedRevision => metaFields[MvccMetaField.CompactedRevision];
+    public long CompactedRevision => metaFields[MvccMetaFieldIndex.CompactedRevision];
 
-    /// <summary>Format of the store, see <see cref="StoreFormat"/>.</summary>
+    /// <summary>Format of the store, see <see cref="StoreFormatVersion"/>.</summary>
     public int FormatVersion => MetaPage.FormatVersionOf(metaFields);
 
     public RevisionStatus StatusOf(long revision)
@@ -35,7 +35,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     {
         isOverflow = false;
         return BufferedVersionLookup.TryGet(reader, trees, key, out value)
-            || TreeReader.TryGet(reader, trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
+            || TreePointReader.TryGet(reader, trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
     }
 
     /// <summary>Reads a key's metadata without allocating.</summary>
@@ -67,10 +67,10 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         }
     }
 
-    public VersionCursor Scan(KeyInterval interval, long revision)
+    public RangeAtRevisionCursor Scan(KeyInterval interval, long revision)
         => new(this, interval, revision);
 
-    public RangeResult Range(RangeQuery query)
+    public RangeResult ExecuteRangeQuery(RangeQuery query)
     {
         long revision = query.Revision <= 0 ? Revision : query.Revision;
         RevisionStatus status = StatusOf(revision);
@@ -84,7 +84,9 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
                 return new RangeResult(RevisionStatus.Ok, [], RangeKeyCounter.CountAtRevision(this, interval, revision), false);
             if (interval.IsSingleKey && revision == Revision)
                 return ReadSingleKey(query);
-            return query.IsSorted ? new SortedRangeReader(this, query, revision).Collect(interval) : ReadRange(query, interval, revision);
+            return query.HasExplicitSortOrder
+                ? new SortedRangeReader(this, query, revision).Collect(interval)
+                : ReadRangeInKeyOrder(query, interval, revision);
         }
         finally
         {
@@ -93,10 +95,10 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     }
 
     /// <summary>Copies a version into a scratch array, so that it stays valid after its page is unpinned.</summary>
-    public StoredVersion Copy(scoped ReadOnlySpan<byte> key, scoped in VersionRecord version, scoped ref byte[] scratch)
+    public StoredVersion CopyToScratch(scoped ReadOnlySpan<byte> key, scoped in VersionRecord version, scoped ref byte[] scratch)
     {
         int length = checked(key.Length + (int)version.ValueLength);
-        Span<byte> copy = ScratchBuffer.Reserve(ref scratch, length).AsSpan(0, length);
+        Span<byte> copy = ScratchBuffer.EnsureCapacity(ref scratch, length).AsSpan(0, length);
         key.CopyTo(copy);
         version.CopyValue(Reader, Trees, copy[key.Length..]);
         return new StoredVersion
@@ -115,16 +117,16 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     private RangeResult ReadSingleKey(RangeQuery query)
     {
         bool exists = TryGetNewest(query.Key.Span, out VersionRecord record);
-        KeyValue[] items = exists && query.PassesFilter(record.ModRevision, record.CreateRevision)
+        KeyValue[] items = exists && query.PassesRevisionFilter(record.ModRevision, record.CreateRevision)
             ? [Materialize(query.Key.Span, record, query.KeysOnly)]
             : [];
         return new RangeResult(RevisionStatus.Ok, items, exists ? 1 : 0, false);
     }
 
     // Reads a range in key order.
-    private RangeResult ReadRange(RangeQuery query, KeyInterval interval, long revision)
+    private RangeResult ReadRangeInKeyOrder(RangeQuery query, KeyInterval interval, long revision)
     {
-        VersionCursor cursor = Scan(interval, revision);
+        RangeAtRevisionCursor cursor = Scan(interval, revision);
         long limit = query.Limit > 0 ? query.Limit : long.MaxValue;
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
         var items = new List<KeyValue>();
@@ -135,12 +137,12 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         {
             count++;
             VersionRecord record = cursor.Record;
-            if (!query.PassesFilter(record.ModRevision, record.CreateRevision))
+            if (!query.PassesRevisionFilter(record.ModRevision, record.CreateRevision))
                 continue;
             bytesLeft -= RangeResult.PairBytes + cursor.Key.Length + (query.KeysOnly ? 0 : record.ValueLength);
             if (items.Count == limit || (bytesLeft < 0 && items.Count > 0))
             {
-                overflowReader?.Finish();
+                overflowReader?.ReadQueued();
                 long totalCount = query.SkipsCount ? items.Count : RangeKeyCounter.CountAtRevision(this, interval, revision);
                 return new RangeResult(RevisionStatus.Ok, items, totalCount, more: true) { IsCut = items.Count < limit };
             }
@@ -148,7 +150,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
                 overflowReader ??= new OverflowBatchReader(store.File);
             items.Add(Materialize(cursor.Key, record, query.KeysOnly, ref buffer, overflowReader));
         }
-        overflowReader?.Finish();
+        overflowReader?.ReadQueued();
         return new RangeResult(RevisionStatus.Ok, items, count, more: false);
     }
 
@@ -170,7 +172,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             buffer = buffer[length..];
         key.CopyTo(bytes.Span);
         if (overflowReader is not null && IsUncompressedOverflow(record))
-            overflowReader.Add(OverflowReference.ReadFromEnd(record.Value), bytes[key.Length..]);
+            overflowReader.QueueRead(OverflowReference.ReadFromEnd(record.Value), bytes[key.Length..]);
         else if (!keysOnly)
             record.CopyValue(reader, trees, bytes.Span[key.Length..]);
         return new KeyValue(bytes[..key.Length], bytes[key.Length..], record.CreateRevision, record.ModRevision, record.Version, record.LeaseId)
@@ -180,7 +182,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     }
 
     private static bool IsUncompressedOverflow(in VersionRecord record) =>
-        record.IsOverflow && ValueReference.ReadFromEnd(record.Value).IsUncompressedOverflow;
+        record.IsValueOverflow && OutOfCellValueReference.ReadFromEnd(record.Value).IsUncompressedOverflow;
 
     /// <summary>Moves a cursor to a key's history entry at a position, or to its last entry before that position.</summary>
     /// <param name="cursor">A cursor over the history.</param>
@@ -190,13 +192,13 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <param name="exact">Whether to accept only the entry at exactly that position.</param>
     public static bool SeekHistory(TreeCursor cursor, ReadOnlySpan<byte> key, long revision, int subRevision, bool exact)
     {
-        Span<byte> seekKey = stackalloc byte[HistoryKeyCodec.Length(key.Length)];
+        Span<byte> seekKey = stackalloc byte[HistoryKeyCodec.EncodedLength(key.Length)];
         HistoryKeyCodec.Write(seekKey, key, revision, subRevision);
         if (!cursor.SeekAtMost(seekKey) || cursor.KeyLength != seekKey.Length)
             return false;
         Span<byte> foundKey = stackalloc byte[seekKey.Length];
         cursor.CopyKey(foundKey);
-        int comparedLength = exact ? seekKey.Length : seekKey.Length - HistoryKeyCodec.SuffixBytes;
+        int comparedLength = exact ? seekKey.Length : seekKey.Length - HistoryKeyCodec.RevisionSuffixBytes;
         return foundKey[..comparedLength].SequenceEqual(seekKey[..comparedLength]);
     }
 }

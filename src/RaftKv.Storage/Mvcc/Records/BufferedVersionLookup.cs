@@ -7,29 +7,30 @@ namespace RaftKv.Storage.Mvcc;
 internal static class BufferedVersionLookup
 {
     /// <summary>The size of the generation number that prefixes a waiting version's key.</summary>
-    public const int GenerationBytes = sizeof(uint);
+    public const int GenerationPrefixBytes = sizeof(uint);
 
     /// <summary>Returns the approximate number of keys that have a waiting version. A result of 0 is exact.</summary>
-    public static long Count(TreeRoot[] trees) => trees[MvccTreeId.BufferedKeys].Count + trees[MvccTreeId.OlderBufferedKeys].Count;
+    public static long EstimateBufferedKeyCount(TreeRoot[] trees) =>
+        trees[MvccTreeId.BufferedKeys].EntryCount + trees[MvccTreeId.OlderBufferedKeys].EntryCount;
 
     /// <summary>Gets the stored bytes of a key's waiting version, if it has one. They are valid until the reader's access ends.</summary>
     public static bool TryGet(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> version)
     {
         version = default;
-        if (!TreeReader.TryGet(reader, trees[MvccTreeId.BufferedKeys].Root, key, out ReadOnlySpan<byte> generation, out _)
-            && !TreeReader.TryGet(reader, trees[MvccTreeId.OlderBufferedKeys].Root, key, out generation, out _))
+        if (!TreePointReader.TryGet(reader, trees[MvccTreeId.BufferedKeys].Root, key, out ReadOnlySpan<byte> generation, out _)
+            && !TreePointReader.TryGet(reader, trees[MvccTreeId.OlderBufferedKeys].Root, key, out generation, out _))
             return false;
-        version = Get(reader, trees, key, generation);
+        version = GetFromGeneration(reader, trees, key, generation);
         return true;
     }
 
     /// <summary>Returns a key's version from a generation that is known to contain it.</summary>
-    public static ReadOnlySpan<byte> Get(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation)
+    public static ReadOnlySpan<byte> GetFromGeneration(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation)
     {
-        Span<byte> treeKey = stackalloc byte[GenerationBytes + key.Length];
+        Span<byte> treeKey = stackalloc byte[GenerationPrefixBytes + key.Length];
         generation.CopyTo(treeKey);
-        key.CopyTo(treeKey[GenerationBytes..]);
-        Invariant.Check(TreeReader.TryGet(reader, trees[MvccTreeId.BufferedVersions].Root, treeKey, out ReadOnlySpan<byte> version, out _));
+        key.CopyTo(treeKey[GenerationPrefixBytes..]);
+        Invariant.Check(TreePointReader.TryGet(reader, trees[MvccTreeId.BufferedVersions].Root, treeKey, out ReadOnlySpan<byte> version, out _));
         return version;
     }
 }

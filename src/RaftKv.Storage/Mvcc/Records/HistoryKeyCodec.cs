@@ -10,64 +10,65 @@ namespace RaftKv.Storage.Mvcc;
 internal static class HistoryKeyCodec
 {
     /// <summary>Bytes of revision and order; also the whole key of the revisions tree.</summary>
-    public const int SuffixBytes = 12;
+    public const int RevisionSuffixBytes = 12;
 
-    private const int GroupBytes = 8;
+    private const int UserKeyChunkBytes = 8;
     private const byte ContinuationMarker = 9;
 
-    public static int Length(int keyLength) => EncodedUserKeyLength(keyLength) + SuffixBytes;
+    public static int EncodedLength(int keyLength) => EncodedUserKeyLength(keyLength) + RevisionSuffixBytes;
 
-    public static int EncodedUserKeyLength(int keyLength) => Math.Max(1, (keyLength + GroupBytes - 1) / GroupBytes) * (GroupBytes + 1);
+    public static int EncodedUserKeyLength(int keyLength) =>
+        Math.Max(1, (keyLength + UserKeyChunkBytes - 1) / UserKeyChunkBytes) * (UserKeyChunkBytes + 1);
 
     public static int Write(Span<byte> destination, ReadOnlySpan<byte> key, long revision, int subRevision)
     {
         int offset = WriteUserKey(destination, key);
-        WriteSuffix(destination[offset..], revision, subRevision);
-        return offset + SuffixBytes;
+        WriteRevisionSuffix(destination[offset..], revision, subRevision);
+        return offset + RevisionSuffixBytes;
     }
 
     public static int WriteUserKey(Span<byte> destination, ReadOnlySpan<byte> key)
     {
         int offset = 0;
-        while (key.Length > GroupBytes)
+        while (key.Length > UserKeyChunkBytes)
         {
-            key[..GroupBytes].CopyTo(destination[offset..]);
-            destination[offset + GroupBytes] = ContinuationMarker;
-            key = key[GroupBytes..];
-            offset += GroupBytes + 1;
+            key[..UserKeyChunkBytes].CopyTo(destination[offset..]);
+            destination[offset + UserKeyChunkBytes] = ContinuationMarker;
+            key = key[UserKeyChunkBytes..];
+            offset += UserKeyChunkBytes + 1;
         }
-        destination.Slice(offset, GroupBytes).Clear();
+        destination.Slice(offset, UserKeyChunkBytes).Clear();
         key.CopyTo(destination[offset..]);
-        destination[offset + GroupBytes] = (byte)key.Length;
-        return offset + GroupBytes + 1;
+        destination[offset + UserKeyChunkBytes] = (byte)key.Length;
+        return offset + UserKeyChunkBytes + 1;
     }
 
-    public static void WriteSuffix(Span<byte> destination, long revision, int subRevision)
+    public static void WriteRevisionSuffix(Span<byte> destination, long revision, int subRevision)
     {
         BinaryPrimitives.WriteInt64BigEndian(destination, revision);
         BinaryPrimitives.WriteInt32BigEndian(destination[8..], subRevision);
     }
 
-    public static (long Revision, int SubRevision) ReadSuffix(ReadOnlySpan<byte> suffix)
+    public static (long Revision, int SubRevision) ReadRevisionSuffix(ReadOnlySpan<byte> suffix)
         => (BinaryPrimitives.ReadInt64BigEndian(suffix), BinaryPrimitives.ReadInt32BigEndian(suffix[8..]));
 
     /// <summary>Whether bytes from an untrusted source are a key of the history tree.</summary>
     public static bool IsValid(ReadOnlySpan<byte> historyKey)
     {
-        int offset = GroupBytes;
+        int offset = UserKeyChunkBytes;
         while (offset < historyKey.Length && historyKey[offset] == ContinuationMarker)
-            offset += GroupBytes + 1;
-        return offset + 1 + SuffixBytes == historyKey.Length && historyKey[offset] <= GroupBytes;
+            offset += UserKeyChunkBytes + 1;
+        return offset + 1 + RevisionSuffixBytes == historyKey.Length && historyKey[offset] <= UserKeyChunkBytes;
     }
 
     /// <summary>Decodes the user key, and returns its length.</summary>
-    public static int ReadKey(ReadOnlySpan<byte> historyKey, Span<byte> destination)
+    public static int ReadUserKey(ReadOnlySpan<byte> historyKey, Span<byte> destination)
     {
         int length = 0;
-        for (int offset = 0; ; offset += GroupBytes + 1)
+        for (int offset = 0; ; offset += UserKeyChunkBytes + 1)
         {
-            byte groupMarker = historyKey[offset + GroupBytes];
-            int count = Math.Min((int)groupMarker, GroupBytes);
+            byte groupMarker = historyKey[offset + UserKeyChunkBytes];
+            int count = Math.Min((int)groupMarker, UserKeyChunkBytes);
             historyKey.Slice(offset, count).CopyTo(destination[length..]);
             length += count;
             if (groupMarker != ContinuationMarker)

@@ -27,10 +27,10 @@ internal readonly ref struct VersionRecord
 
     public long LeaseId { get; init; }
 
-    /// <summary>The value's bytes, or its <see cref="ValueReference"/> if <see cref="IsOverflow"/> is set.</summary>
+    /// <summary>The value's bytes, or its <see cref="OutOfCellValueReference"/> if <see cref="IsValueOverflow"/> is set.</summary>
     public ReadOnlySpan<byte> Value { get; init; }
 
-    public bool IsOverflow { get; init; }
+    public bool IsValueOverflow { get; init; }
 
     public bool IsDeletion => Version == 0;
 
@@ -52,7 +52,7 @@ internal readonly ref struct VersionRecord
             Version = version,
             LeaseId = (long)(lease >> 1) ^ -(long)(lease & 1),
             Value = bytes,
-            IsOverflow = isOverflow,
+            IsValueOverflow = isOverflow,
         };
     }
 
@@ -112,9 +112,9 @@ internal readonly ref struct VersionRecord
     /// Copies the value. If the record is in a page, its <see cref="Value"/> is invalid afterwards; see <see cref="TreeValueReader"/>.
     /// </summary>
     public void CopyValue(PageReader reader, TreeRoot[] trees, Span<byte> destination) =>
-        TreeValueReader.Copy(reader, trees, Value, IsOverflow, destination);
+        TreeValueReader.CopyCellValue(reader, trees, Value, IsValueOverflow, destination);
 
-    public long ValueLength => TreeValueReader.Length(Value, IsOverflow);
+    public long ValueLength => TreeValueReader.UncompressedLength(Value, IsValueOverflow);
 
     private static long ReadVarint(ref ReadOnlySpan<byte> bytes)
     {

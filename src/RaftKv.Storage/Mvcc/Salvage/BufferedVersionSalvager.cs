@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class BufferedVersionSalvager(SalvageTreeWalker walker, MetaPage meta)
 {
     /// <summary>Replaces a leaf's version with the key's waiting version, if it has one. Returns false if the key is lost.</summary>
-    public bool TryTakeNewest(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
+    public bool TryResolveNewestVersion(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
     {
         if (!TryFind(meta.Trees[MvccTreeId.BufferedKeys].Root, key, key, out byte[]? generation)
             || (generation is null && !TryFind(meta.Trees[MvccTreeId.OlderBufferedKeys].Root, key, key, out generation)))
@@ -40,7 +40,7 @@ internal sealed class BufferedVersionSalvager(SalvageTreeWalker walker, MetaPage
         {
             int index = FindLossIndex(losses, key);
             ReadOnlySpan<byte> version = default;
-            if (index < 0 || storeWriter.HasKey(key) || !salvager.TryTakeNewest(key, ref version))
+            if (index < 0 || storeWriter.HasKey(key) || !salvager.TryResolveNewestVersion(key, ref version))
                 return;
             storeWriter.PutKey(key, version, null);
             losses[index] = losses[index] with { Entries = losses[index].Entries - 1 };
@@ -53,20 +53,20 @@ internal sealed class BufferedVersionSalvager(SalvageTreeWalker walker, MetaPage
     {
         for (int i = 0; i < losses.Count; i++)
         {
-            if (Contains(losses[i], key))
+            if (IsKeyInLostRange(losses[i], key))
                 return i;
         }
         return -1;
     }
 
-    private static bool Contains(StoreSalvageLoss loss, ReadOnlySpan<byte> key)
+    private static bool IsKeyInLostRange(StoreSalvageLoss loss, ReadOnlySpan<byte> key)
         => loss.Part == StoreSalvagePart.Keys && key.SequenceCompareTo(loss.FirstKey.Span) >= 0
             && (loss.EndKey.IsEmpty || key.SequenceCompareTo(loss.EndKey.Span) < 0);
 
     // Looks up a key. Returns false if a page on the path is unreadable. The value is null if the tree does not contain the key.
     private bool TryFind(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
     {
-        if (walker.TryFind(pointer, key, out value) is not var (page, reason))
+        if (walker.FindValueOrDamage(pointer, key, out value) is not var (page, reason))
             return true;
         walker.ReportLostKey(page, userKey, reason);
         return false;

@@ -9,12 +9,12 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageLoss> losses, PagePointer fragmentRoot = default)
 {
     // A small cache is enough, because most lookups follow each other in order.
-    private const int CacheSize = 1024;
+    private const int CachedPagesMax = 1024;
 
-    private readonly CachedPage[] _cache = new CachedPage[CacheSize];
+    private readonly CachedPage[] _cache = new CachedPage[CachedPagesMax];
 
     // A cached page. Its bytes are null if it is unreadable.
-    private readonly record struct CachedPage(uint Page, byte[]? Bytes, string Reason);
+    private readonly record struct CachedPage(uint PageNumber, byte[]? Bytes, string UnreadableReason);
 
     /// <summary>Receives an entry. The run is the value that the cell refers to, decompressed, or null if the value is inline.</summary>
     public delegate void EntryVisitor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? overflow);
@@ -25,37 +25,38 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     public bool CanRead(PagePointer root, out string reason)
     {
         reason = "";
-        return root.IsNone || TryLoad(root, -1, out reason) is not null;
+        return root.IsNone || TryLoadPage(root, -1, out reason) is not null;
     }
 
     public void Walk(StoreSalvagePart part, TreeRoot tree, EntryVisitor visit)
     {
         if (!tree.Root.IsNone)
-            Visit(part, tree.Root, -1, tree.Count, [], [], visit);
+            VisitSubtree(part, tree.Root, -1, tree.EntryCount, [], [], visit);
     }
 
     // Visits a subtree. The bounds are the separators around its page, and an empty bound is unknown.
-    private void Visit(StoreSalvagePart part, PagePointer pointer, int level, long entryCount, byte[] lowKey, byte[] highKey, EntryVisitor visit)
+    private void VisitSubtree(
+        StoreSalvagePart part, PagePointer pointer, int level, long entryCount, byte[] lowKey, byte[] highKey, EntryVisitor visit)
     {
-        if (TryLoad(pointer, level, out string defect) is not byte[] bytes)
+        if (TryLoadPage(pointer, level, out string defect) is not byte[] bytes)
         {
-            ReportLoss(part, pointer.Page, entryCount, lowKey, highKey, defect);
+            ReportLoss(part, pointer.PageNumber, entryCount, lowKey, highKey, defect);
             return;
         }
         fixed (byte* address = bytes)
         {
             var page = new NodePage(address);
-            for (int i = 0; i < page.Count; i++)
+            for (int i = 0; i < page.CellCount; i++)
             {
                 string reason = "";
                 byte[]? key = i == 0 && !page.IsLeaf ? lowKey : TryReadKey(page, i, out reason);
-                byte[] endKey = i + 1 < page.Count ? TryReadKey(page, i + 1, out _) ?? highKey : highKey;
+                byte[] endKey = i + 1 < page.CellCount ? TryReadKey(page, i + 1, out _) ?? highKey : highKey;
                 if (!page.IsLeaf)
-                    Visit(part, page.Child(i), page.Level - 1, page.SubtreeEntryCount(i), key ?? lowKey, endKey, visit);
+                    VisitSubtree(part, page.Child(i), page.Level - 1, page.SubtreeEntryCount(i), key ?? lowKey, endKey, visit);
                 else if (key is not null)
                     VisitEntry(part, page, i, key, visit);
                 else
-                    ReportLoss(part, page.GetKeyOverflow(i).Page, 1, lowKey, endKey, reason);
+                    ReportLoss(part, page.GetKeyOverflow(i).FirstPageNumber, 1, lowKey, endKey, reason);
                 lowKey = key is null ? lowKey : page.IsLeaf ? [.. key, 0] : key;
             }
         }
@@ -64,7 +65,7 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     private void VisitEntry(StoreSalvagePart part, NodePage page, int index, byte[] key, EntryVisitor visit)
     {
         ReadOnlySpan<byte> value = page.Value(index);
-        if ((page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) == 0)
+        if ((page.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) == 0)
             visit(key, value, null);
         else if (TryReadValue(page.GetValueReference(index), out (uint Page, string Reason) damage) is byte[] overflow)
             visit(key, value, overflow);
@@ -72,15 +73,15 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
             ReportLoss(part, damage.Page, 1, key, [.. key, 0], damage.Reason);
     }
 
-    private byte[]? TryReadValue(ValueReference value, out (uint Page, string Reason) damage)
+    private byte[]? TryReadValue(OutOfCellValueReference value, out (uint Page, string Reason) damage)
     {
-        damage = (value.IsFragmented ? fragmentRoot.Page : value.Overflow.Page, "");
+        damage = (value.IsFragmented ? fragmentRoot.PageNumber : value.Overflow.FirstPageNumber, "");
         try
         {
             byte[]? storedBytes = value.IsFragmented ? TryReadFragments(value, ref damage) : TryReadOverflow(value.Overflow, out damage.Reason);
             if (storedBytes is null || !value.IsCompressed)
                 return storedBytes;
-            var decompressedBytes = new byte[value.Length];
+            var decompressedBytes = new byte[value.UncompressedLength];
             TreeValueReader.Decompress(file, fragmentRoot, value, storedBytes, decompressedBytes);
             return decompressedBytes;
         }
@@ -91,19 +92,19 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         }
     }
 
-    private byte[]? TryReadFragments(ValueReference value, ref (uint Page, string Reason) damage)
+    private byte[]? TryReadFragments(OutOfCellValueReference value, ref (uint Page, string Reason) damage)
     {
         var storedBytes = new byte[value.StoredLength];
         Span<byte> key = stackalloc byte[ValueFragmentTree.KeyBytes];
         for (int copiedBytes = 0; copiedBytes < storedBytes.Length;)
         {
             ValueFragmentTree.WriteKey(key, value.Location + copiedBytes);
-            if (TryFind(fragmentRoot, key, out byte[]? fragment) is { } unreadablePage)
+            if (FindValueOrDamage(fragmentRoot, key, out byte[]? fragment) is { } unreadablePage)
             {
                 damage = unreadablePage;
                 return null;
             }
-            ValueFragmentTree.Verify(file, fragmentRoot, value, copiedBytes, fragment?.Length ?? 0);
+            ValueFragmentTree.VerifyFragmentLength(file, fragmentRoot, value, copiedBytes, fragment?.Length ?? 0);
             fragment!.CopyTo(storedBytes, copiedBytes);
             copiedBytes += fragment.Length;
         }
@@ -112,16 +113,16 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
 
     /// <summary>Looks up a key. The value is null if the tree does not contain the key.</summary>
     /// <returns>The unreadable page on the path and the reason, or null if the lookup succeeded.</returns>
-    public (uint Page, string Reason)? TryFind(PagePointer pointer, ReadOnlySpan<byte> key, out byte[]? value)
+    public (uint Page, string Reason)? FindValueOrDamage(PagePointer pointer, ReadOnlySpan<byte> key, out byte[]? value)
     {
         value = null;
         for (int level = -1; !pointer.IsNone;)
         {
-            ref CachedPage cachedPage = ref _cache[pointer.Page % CacheSize];
-            if (cachedPage.Page != pointer.Page)
-                cachedPage = new CachedPage(pointer.Page, TryLoad(pointer, level, out string reason), reason);
+            ref CachedPage cachedPage = ref _cache[pointer.PageNumber % CachedPagesMax];
+            if (cachedPage.PageNumber != pointer.PageNumber)
+                cachedPage = new CachedPage(pointer.PageNumber, TryLoadPage(pointer, level, out string reason), reason);
             if (cachedPage.Bytes is null)
-                return (pointer.Page, cachedPage.Reason);
+                return (pointer.PageNumber, cachedPage.UnreadableReason);
             fixed (byte* address = cachedPage.Bytes)
             {
                 var page = new NodePage(address);
@@ -132,19 +133,19 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
                     return null;
                 }
                 level = page.Level - 1;
-                pointer = page.Child(page.FindChild(key, file));
+                pointer = page.Child(page.FindChildIndex(key, file));
             }
         }
         return null;
     }
 
     /// <summary>Reads a page, and checks its level unless that is -1. Returns null if the page is unreadable.</summary>
-    public byte[]? TryLoad(PagePointer pointer, int level, out string reason)
+    public byte[]? TryLoadPage(PagePointer pointer, int level, out string reason)
     {
         var bytes = new byte[file.PageSizeBytes];
         try
         {
-            file.Read(pointer.Page, pointer.Checksum, bytes);
+            file.Read(pointer.PageNumber, pointer.Checksum, bytes);
         }
         catch (StorageException exception) when (exception is StorageCorruptException or StorageIoException)
         {
@@ -154,9 +155,9 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         fixed (byte* address = bytes)
         {
             var page = new NodePage(address);
-            reason = page.Validate(pointer.Page, bytes.Length) ?? "";
+            reason = page.Validate(pointer.PageNumber, bytes.Length) ?? "";
             if (reason.Length == 0 && level >= 0 && page.Level != level)
-                reason = $"page {pointer.Page} has tree level {page.Level}, but level {level} was expected";
+                reason = $"page {pointer.PageNumber} has tree level {page.Level}, but level {level} was expected";
         }
         return reason.Length == 0 ? bytes : null;
     }
@@ -164,15 +165,15 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     private byte[]? TryReadOverflow(OverflowReference overflow, out string reason)
     {
         reason = "";
-        if (overflow.Length < 0 || overflow.Length > file.File.Length - file.OffsetOf(overflow.Page))
+        if (overflow.Length < 0 || overflow.Length > file.File.Length - file.OffsetOf(overflow.FirstPageNumber))
         {
-            reason = $"the file ends before the {overflow.Length} bytes of the value at page {overflow.Page}";
+            reason = $"the file ends before the {overflow.Length} bytes of the value at page {overflow.FirstPageNumber}";
             return null;
         }
         var value = new byte[overflow.Length];
         try
         {
-            file.Read(overflow.Page, overflow.Checksum, value);
+            file.Read(overflow.FirstPageNumber, overflow.Checksum, value);
             return value;
         }
         catch (StorageException exception) when (exception is StorageCorruptException or StorageIoException)
@@ -234,8 +235,8 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         if (TryReadOverflow(page.GetKeyOverflow(index), out reason) is not byte[] overflow)
             return null;
         var key = new byte[page.KeyLength(index)];
-        page.Prefix.CopyTo(key);
-        page.Suffix(index).CopyTo(key.AsSpan(page.PrefixLength));
+        page.CommonKeyPrefix.CopyTo(key);
+        page.InlineKeySuffix(index).CopyTo(key.AsSpan(page.PrefixLength));
         overflow.CopyTo(key.AsSpan(key.Length - overflow.Length));
         return key;
     }

@@ -10,12 +10,12 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal sealed class SalvagedStoreWriter : IDisposable
 {
-    private readonly bool _rebuildsRevisions;
+    private readonly bool _rebuildsRevisionsTree;
     private const long CacheBytes = 64 << 20;
     private const int EntriesPerBatch = 1000;
 
     private readonly TreeStore _store;
-    private readonly byte[] _cell;
+    private readonly byte[] _cellBuffer;
     private readonly byte[] _key;
     private TreeTransaction _transaction;
     private bool _isTransactionOpen;
@@ -30,22 +30,22 @@ internal sealed class SalvagedStoreWriter : IDisposable
     /// </param>
     public SalvagedStoreWriter(IStorageDirectory directory, string name, MetaPage source, bool rebuildsRevisions)
     {
-        _rebuildsRevisions = rebuildsRevisions;
+        _rebuildsRevisionsTree = rebuildsRevisions;
         _store = TreeStore.Open(directory, name, source.PageSizeBytes, CacheBytes);
-        _cell = new byte[source.PageSizeBytes];
+        _cellBuffer = new byte[source.PageSizeBytes];
         _key = new byte[LeaseIndex.LeaseIdBytes + MvccStore.KeyBytesMax];
         _transaction = _store.BeginWrite();
-        _transaction.MetaFields[MetaPage.FormatVersionField] = source.MetaFields[MetaPage.FormatVersionField];
+        _transaction.MetaFields[MetaPage.FormatVersionFieldIndex] = source.MetaFields[MetaPage.FormatVersionFieldIndex];
         _isTransactionOpen = true;
     }
 
     /// <summary>Keys put so far.</summary>
-    public long KeyCount => _transaction.Trees[MvccTreeId.Keys].Count;
+    public long KeyCount => _transaction.Trees[MvccTreeId.Keys].EntryCount;
 
     public bool HasKey(ReadOnlySpan<byte> key)
     {
         _transaction.Reader.Pin();
-        bool keyExists = TreeReader.TryGet(_transaction.Reader, _transaction.Trees[MvccTreeId.Keys].Root, key, out _, out _);
+        bool keyExists = TreePointReader.TryGet(_transaction.Reader, _transaction.Trees[MvccTreeId.Keys].Root, key, out _, out _);
         _transaction.Reader.Unpin();
         return keyExists;
     }
@@ -56,36 +56,36 @@ internal sealed class SalvagedStoreWriter : IDisposable
         Put(MvccTreeId.Keys, key, value, overflowValue);
         PutRevision(key, record);
         if (record.LeaseId != 0)
-            Put(MvccTreeId.Leases, _key.AsSpan(0, LeaseIndex.WriteKey(_key, record.LeaseId, key)), default, null);
-        EndEntry();
+            Put(MvccTreeId.Leases, _key.AsSpan(0, LeaseIndex.EncodeIndexKey(_key, record.LeaseId, key)), default, null);
+        CountEntryAndCommitIfDue();
     }
 
     public void PutHistory(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> value, byte[]? overflowValue)
     {
         Put(MvccTreeId.History, historyKey, value, overflowValue);
         if (!value.IsEmpty)
-            PutRevision(_key.AsSpan(0, HistoryKeyCodec.ReadKey(historyKey, _key)), VersionRecord.Parse(value, overflowValue is not null));
-        EndEntry();
+            PutRevision(_key.AsSpan(0, HistoryKeyCodec.ReadUserKey(historyKey, _key)), VersionRecord.Parse(value, overflowValue is not null));
+        CountEntryAndCommitIfDue();
     }
 
     public void PutChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> value, byte[]? overflowValue)
     {
         Put(MvccTreeId.Revisions, position, value, overflowValue);
-        EndEntry();
+        CountEntryAndCommitIfDue();
     }
 
     public void PutBlob(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, byte[]? overflowValue)
     {
         Put(MvccTreeId.Blobs, name, value, overflowValue);
-        EndEntry();
+        CountEntryAndCommitIfDue();
     }
 
     /// <summary>Makes the copy durable with the given marks, and checks it.</summary>
-    public CheckReport Complete(long[] metaFields)
+    public CheckReport FlushAndCheck(long[] metaFields)
     {
         // Skip the last mark, which counts the copy's own overflow pages.
-        metaFields.AsSpan(0, MetaPage.OverflowPagesField).CopyTo(_transaction.MetaFields);
-        _transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
+        metaFields.AsSpan(0, MetaPage.OverflowPageCountFieldIndex).CopyTo(_transaction.MetaFields);
+        _transaction.MetaFields[MetaPage.HasUnpackedValuesFieldIndex] = 0;
         _store.Commit(_transaction);
         _isTransactionOpen = false;
         _store.Checkpoint();
@@ -94,11 +94,11 @@ internal sealed class SalvagedStoreWriter : IDisposable
 
     private void PutRevision(ReadOnlySpan<byte> key, in VersionRecord record)
     {
-        if (!_rebuildsRevisions)
+        if (!_rebuildsRevisionsTree)
             return;
         ChangeKind kind = record.IsDeletion ? ChangeKind.Delete : ChangeKind.Put;
         _transaction.BeginChange(usesReserve: false);
-        RevisionEntry.Put(_store, _transaction, kind, key, record.ModRevision, record.SubRevision);
+        RevisionsTreeEntry.PutWithoutPrevious(_store, _transaction, kind, key, record.ModRevision, record.SubRevision);
         _transaction.EndChange();
     }
 
@@ -107,21 +107,21 @@ internal sealed class SalvagedStoreWriter : IDisposable
         _transaction.BeginChange(usesReserve: false);
         if (overflowValue is not null)
         {
-            value.CopyTo(_cell);
-            _store.Writer.WriteValue(_transaction, overflowValue).Write(_cell.AsSpan(value.Length - OverflowReference.SizeBytes));
-            value = _cell.AsSpan(0, value.Length);
+            value.CopyTo(_cellBuffer);
+            _store.Writer.WriteOutOfCellValue(_transaction, overflowValue).Write(_cellBuffer.AsSpan(value.Length - OverflowReference.SizeBytes));
+            value = _cellBuffer.AsSpan(0, value.Length);
         }
         _store.Writer.Put(_transaction, treeId, key, value, overflowValue is not null);
         _transaction.EndChange();
     }
 
-    private void EndEntry()
+    private void CountEntryAndCommitIfDue()
     {
         if (++_entryCount % EntriesPerBatch != 0)
             return;
         _store.Commit(_transaction);
         _isTransactionOpen = false;
-        if (_store.Cache.DirtyPages.Bytes > CacheBytes / 2)
+        if (_store.Cache.DirtyPages.DirtyBytes > CacheBytes / 2)
             _store.Checkpoint();
         _transaction = _store.BeginWrite();
         _isTransactionOpen = true;

@@ -43,7 +43,7 @@ public static class StoreSalvage
         var counter = new SalvageProgressCounter(meta, progress);
         StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, initialLosses, target, counter, keepsHistory: true) : null)
             ?? Copy(file, meta, initialLosses, target, counter, keepsHistory: false)!;
-        TemporaryFile.Commit(target, TemporaryName, MvccStore.FileName, overwrite: false);
+        AtomicFileWriter.RenameDurably(target, TemporaryName, MvccStore.FileName, overwrite: false);
         return report;
     }
 
@@ -57,14 +57,14 @@ public static class StoreSalvage
         List<StoreSalvageLoss> losses = [.. initialLosses];
         var walker = new SalvageTreeWalker(new PageFile(file, meta.PageSizeBytes), losses, meta.Trees[MetaPage.FragmentTreeId].Root);
         var metaFields = (long[])meta.MetaFields.Clone();
-        long revision = metaFields[MvccMetaField.Revision] + 1;
-        bool keepsChanges = keepsHistory && MetaPage.FormatVersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions;
+        long revision = metaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1;
+        bool keepsChanges = keepsHistory && MetaPage.FormatVersionOf(metaFields) >= StoreFormatVersion.EmbeddedPreviousVersions;
         using var storeWriter = new SalvagedStoreWriter(target, TemporaryName, meta, rebuildsRevisions: !keepsChanges);
         var bufferedVersionSalvager = new BufferedVersionSalvager(walker, meta);
         walker.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.Keys], (key, value, overflowValue) =>
         {
             counter.CountEntry();
-            if (bufferedVersionSalvager.TryTakeNewest(key, ref value))
+            if (bufferedVersionSalvager.TryResolveNewestVersion(key, ref value))
                 storeWriter.PutKey(key, value, overflowValue);
         });
         if (losses.Count > initialLosses.Count)
@@ -75,7 +75,7 @@ public static class StoreSalvage
             if (keepsHistory || IsDeletionAt(revision, value, overflowValue))
                 storeWriter.PutHistory(key, value, overflowValue);
         });
-        if (MetaPage.FormatVersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions)
+        if (MetaPage.FormatVersionOf(metaFields) >= StoreFormatVersion.EmbeddedPreviousVersions)
         {
             walker.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTreeId.Revisions], (position, value, overflowValue) =>
             {
@@ -89,14 +89,14 @@ public static class StoreSalvage
         walker.Walk(StoreSalvagePart.Blobs, meta.Trees[MvccTreeId.Blobs], storeWriter.PutBlob);
         if (!keepsHistory)
         {
-            metaFields[MvccMetaField.CompactedRevision] = metaFields[MvccMetaField.SweptRevision] = revision;
-            metaFields[MvccMetaField.EmbeddedVersionCount] = 0;
+            metaFields[MvccMetaFieldIndex.CompactedRevision] = metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision] = revision;
+            metaFields[MvccMetaFieldIndex.EmbeddedVersionCount] = 0;
         }
         long keys = storeWriter.KeyCount;
-        CheckReport checkReport = storeWriter.Complete(metaFields);
+        CheckReport checkReport = storeWriter.FlushAndCheck(metaFields);
         if (!checkReport.IsClean)
             throw new StorageCorruptException(TemporaryName, 0, $"the new file is damaged: {checkReport.Defects[0]}");
-        var position = new StorePosition(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]);
+        var position = new StorePosition(metaFields[MvccMetaFieldIndex.AppliedTerm], metaFields[MvccMetaFieldIndex.AppliedIndex]);
         return new StoreSalvageReport(position, revision, keys, keepsHistory, losses);
     }
 
@@ -104,8 +104,10 @@ public static class StoreSalvage
     {
         private const int EntriesPerReport = 10_000;
 
-        private readonly long _totalEntryCount = meta.Trees[MvccTreeId.Keys].Count + meta.Trees[MvccTreeId.History].Count
-            + (MetaPage.FormatVersionOf(meta.MetaFields) >= StoreFormat.EmbeddedPreviousVersions ? meta.Trees[MvccTreeId.Revisions].Count : 0);
+        private readonly long _totalEntryCount = meta.Trees[MvccTreeId.Keys].EntryCount + meta.Trees[MvccTreeId.History].EntryCount
+            + (MetaPage.FormatVersionOf(meta.MetaFields) >= StoreFormatVersion.EmbeddedPreviousVersions
+                ? meta.Trees[MvccTreeId.Revisions].EntryCount
+                : 0);
 
         private long _processedEntryCount;
 
@@ -143,7 +145,7 @@ public static class StoreSalvage
                 initialLosses.AddRange(newerCheckpointLosses);
                 return meta;
             }
-            newerCheckpointLosses.Add(CreateCheckpointLoss(file, pageFile.OffsetOf(root.Page), root.Page, reason));
+            newerCheckpointLosses.Add(CreateCheckpointLoss(file, pageFile.OffsetOf(root.PageNumber), root.PageNumber, reason));
         }
         return metaPages.MaxBy(meta => meta.CheckpointSequence)!;
     }
@@ -155,7 +157,7 @@ public static class StoreSalvage
         for (int slot = 0; slot < 2; slot++)
         {
             var bytes = new byte[MetaPage.SizeBytes];
-            long offset = (long)slot * MetaPage.SlotBytes;
+            long offset = (long)slot * MetaPage.MetaPageStrideBytes;
             string? reason = TryRead(file, offset, bytes);
             isUnwritten |= reason is null && !bytes.AsSpan().ContainsAnyExcept((byte)0);
             if (MetaPage.TryRead(bytes, file.Name, offset) is { } meta && meta.CheckpointSequence % 2 == slot)

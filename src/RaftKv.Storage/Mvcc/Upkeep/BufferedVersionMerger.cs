@@ -22,38 +22,38 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     // At most one in this many keys has a waiting version, because reading such a key costs an extra page.
     private const int KeysPerBufferedVersionMin = 4;
 
-    private readonly List<MovedEntry> _entriesToMove = [];
-    private byte[] _bytes = [];
-    private int _length;
-    private readonly Queue<MergeRound> _generationStarts = [];   // the round's state at each change of generation
-    private MergeRound _round = new(0, [], -1, -1);
-    private MergeRound _pendingRound;                    // the round's state after the current slice commits
+    private readonly List<MovedEntryLocation> _entriesToMove = [];
+    private byte[] _movedEntryBuffer = [];
+    private int _usedBytes;
+    private readonly Queue<MergeProgress> _progressAtGenerationStarts = [];   // the round's state at each change of generation
+    private MergeProgress _progress = new(0, [], -1, -1);
+    private MergeProgress _uncommittedProgress;                    // the round's state after the current slice commits
     private byte[] _moveResumeKey = [];          // where MoveRecentKeys continues
 
     // The location of a key in the buffer. The value to put follows the key.
-    private readonly record struct MovedEntry(int Start, int KeyLength, int Length);
+    private readonly record struct MovedEntryLocation(int Start, int KeyLength, int Length);
 
     // A round's number and position, the current generation, and the generation before which no version is waiting (-1 for none).
-    private readonly record struct MergeRound(long Number, byte[] Position, long Generation, long DropGenerationsBefore)
+    private readonly record struct MergeProgress(long RoundNumber, byte[] ResumeKey, long Generation, long DropGenerationsBefore)
     {
         // Whether a full round has passed since the given state.
-        public bool IsFullRoundAfter(in MergeRound other) => Number > other.Number + 1
-            || (Number == other.Number + 1 && Position.AsSpan().SequenceCompareTo(other.Position) >= 0);
+        public bool IsFullRoundAfter(in MergeProgress other) => RoundNumber > other.RoundNumber + 1
+            || (RoundNumber == other.RoundNumber + 1 && ResumeKey.AsSpan().SequenceCompareTo(other.ResumeKey) >= 0);
     }
 
     /// <summary>Whether too many versions are waiting, or their trees need cleaning up.</summary>
-    public bool IsDue(TreeState state) => MustMerge(state.Trees) || HasTooManyRecentKeys(state.Trees);
+    public bool IsDue(CommittedTreeState state) => MustMerge(state.Trees) || HasTooManyRecentKeys(state.Trees);
 
     private bool MustMerge(TreeRoot[] trees)
     {
-        long count = BufferedVersionLookup.Count(trees);
+        long count = BufferedVersionLookup.EstimateBufferedKeyCount(trees);
         if (count == 0)
-            return trees[MvccTreeId.BufferedVersions].Count > 0;
-        long keys = trees[MvccTreeId.Keys].Count;
+            return trees[MvccTreeId.BufferedVersions].EntryCount > 0;
+        long keys = trees[MvccTreeId.Keys].EntryCount;
         long countMax = bufferedWriter.LeavesFitInMemory(keys)
             ? 0
             : Math.Min(keys / KeysPerBufferedVersionMin, Math.Max(1, bufferedWriter.EstimateLeafCount(keys)) * BufferedVersionsPerLeaf);
-        return count > countMax || _round.DropGenerationsBefore >= 0;
+        return count > countMax || _progress.DropGenerationsBefore >= 0;
     }
 
     /// <summary>Runs one slice of at most the given number of versions.</summary>
@@ -62,50 +62,53 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
         // Merge only if too many versions are waiting. Merging whenever keys move between the two lists would copy each leaf for one or two versions.
         bool mustMerge = MustMerge(versions.Trees);
         if (HasTooManyRecentKeys(versions.Trees))
-            MoveRecentKeys(transaction, versions, versionsMax);
-        ref long generation = ref versions.MetaFields[MvccMetaField.BufferGeneration];
+            MoveRecentKeysToOlderTree(transaction, versions, versionsMax);
+        ref long generation = ref versions.MetaFields[MvccMetaFieldIndex.BufferGeneration];
         if (!mustMerge)
-            _pendingRound = _round;
-        else if (_round.DropGenerationsBefore >= 0)
-            _pendingRound = DropGeneration(transaction, versions) ? _round : _round with { DropGenerationsBefore = -1 };
-        else if (BufferedVersionLookup.Count(versions.Trees) == 0)
-            _pendingRound = _round with { DropGenerationsBefore = ++generation };
+            _uncommittedProgress = _progress;
+        else if (_progress.DropGenerationsBefore >= 0)
+            _uncommittedProgress = TryDropOldestGeneration(transaction, versions) ? _progress : _progress with { DropGenerationsBefore = -1 };
+        else if (BufferedVersionLookup.EstimateBufferedKeyCount(versions.Trees) == 0)
+            _uncommittedProgress = _progress with { DropGenerationsBefore = ++generation };
         else
-            _pendingRound = Merge(transaction, versions, versionsMax);
-        _pendingRound = _pendingRound with { Generation = generation };
+            _uncommittedProgress = Merge(transaction, versions, versionsMax);
+        _uncommittedProgress = _uncommittedProgress with { Generation = generation };
     }
 
     /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
     public void OnStepCommitted()
     {
-        if (_pendingRound.Generation != _round.Generation)
-            _generationStarts.Enqueue(_pendingRound);
-        _round = _pendingRound;
-        while (_generationStarts.TryPeek(out MergeRound generationStart) && _round.IsFullRoundAfter(generationStart))
-            _round = _round with { DropGenerationsBefore = Math.Max(_round.DropGenerationsBefore, _generationStarts.Dequeue().Generation) };
+        if (_uncommittedProgress.Generation != _progress.Generation)
+            _progressAtGenerationStarts.Enqueue(_uncommittedProgress);
+        _progress = _uncommittedProgress;
+        while (_progressAtGenerationStarts.TryPeek(out MergeProgress generationStart) && _progress.IsFullRoundAfter(generationStart))
+            _progress = _progress with
+            {
+                DropGenerationsBefore = Math.Max(_progress.DropGenerationsBefore, _progressAtGenerationStarts.Dequeue().Generation),
+            };
     }
 
-    private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTreeId.BufferedKeys].Count > bufferedWriter.RecentKeysMax;
+    private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTreeId.BufferedKeys].EntryCount > bufferedWriter.RecentKeysMax;
 
-    private MergeRound Merge(TreeTransaction transaction, VersionReader versions, int versionsMax)
+    private MergeProgress Merge(TreeTransaction transaction, VersionReader versions, int versionsMax)
     {
         var keys = new BufferedKeyCursor(versions);
-        for (BeginCollecting(keys, versions, _round.Position); keys.IsValid && _entriesToMove.Count < versionsMax; keys.MoveNext())
+        for (BeginCollecting(keys, versions, _progress.ResumeKey); keys.IsValid && _entriesToMove.Count < versionsMax; keys.MoveNext())
         {
             versions.Reader.Pin();
-            CollectEntry(keys.Key, keys.Version);
+            CollectEntry(keys.Key, keys.NewestVersionBytes);
         }
         if (_entriesToMove.Count == 0)
-            return _round with { Number = _round.Number + 1, Position = [] };
+            return _progress with { RoundNumber = _progress.RoundNumber + 1, ResumeKey = [] };
         PutCollectedEntries(transaction, MvccTreeId.Keys);
-        bufferedWriter.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
-        byte[] endKey = EndKey();
+        bufferedWriter.UpdateAverageEntriesPerLeaf(store.Writer.Path.PageAt(store.Writer.Path.LeafDepth).CellCount);
+        byte[] endKey = KeyAfterLastEntry();
         bufferedWriter.RemoveKeys(transaction, Key(_entriesToMove[0]), endKey);
         transaction.EndChange();
-        return _round with { Position = endKey };
+        return _progress with { ResumeKey = endKey };
     }
 
-    private void MoveRecentKeys(TreeTransaction transaction, VersionReader versions, int keysMax)
+    private void MoveRecentKeysToOlderTree(TreeTransaction transaction, VersionReader versions, int keysMax)
     {
         var keys = new BufferedKeyCursor(versions, recentOnly: true);
         for (BeginCollecting(keys, versions, _moveResumeKey); keys.IsValid && _entriesToMove.Count < keysMax; keys.MoveNext())
@@ -117,7 +120,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
         if (_entriesToMove.Count == 0)
             return;
         PutCollectedEntries(transaction, MvccTreeId.OlderBufferedKeys);
-        _moveResumeKey = EndKey();
+        _moveResumeKey = KeyAfterLastEntry();
         bufferedWriter.RemoveKeys(transaction, MvccTreeId.BufferedKeys, Key(_entriesToMove[0]), _moveResumeKey);
         transaction.EndChange();
     }
@@ -125,7 +128,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     private void BeginCollecting(BufferedKeyCursor keys, VersionReader versions, byte[] position)
     {
         _entriesToMove.Clear();
-        _length = 0;
+        _usedBytes = 0;
         versions.Reader.Pin();
         keys.SeekAtLeast(position);
     }
@@ -133,39 +136,40 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     private void CollectEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         int length = key.Length + value.Length;
-        if (_length + length > _bytes.Length)
-            Array.Resize(ref _bytes, Math.Max(_length + length, 2 * _bytes.Length));
-        key.CopyTo(_bytes.AsSpan(_length));
-        value.CopyTo(_bytes.AsSpan(_length + key.Length));
-        _entriesToMove.Add(new MovedEntry(_length, key.Length, value.Length));
-        _length += length;
+        if (_usedBytes + length > _movedEntryBuffer.Length)
+            Array.Resize(ref _movedEntryBuffer, Math.Max(_usedBytes + length, 2 * _movedEntryBuffer.Length));
+        key.CopyTo(_movedEntryBuffer.AsSpan(_usedBytes));
+        value.CopyTo(_movedEntryBuffer.AsSpan(_usedBytes + key.Length));
+        _entriesToMove.Add(new MovedEntryLocation(_usedBytes, key.Length, value.Length));
+        _usedBytes += length;
     }
 
     // Puts the collected entries into a tree. It begins a change, which the caller must end.
     private void PutCollectedEntries(TreeTransaction transaction, int treeId)
     {
         transaction.BeginChange(usesReserve: false);
-        foreach (MovedEntry moved in _entriesToMove)
+        foreach (MovedEntryLocation moved in _entriesToMove)
         {
             transaction.Reader.Pin();
-            store.Writer.Put(transaction, treeId, Key(moved), _bytes.AsSpan(moved.Start + moved.KeyLength, moved.Length), isOverflow: false);
+            store.Writer.Put(
+                transaction, treeId, Key(moved), _movedEntryBuffer.AsSpan(moved.Start + moved.KeyLength, moved.Length), isOverflow: false);
         }
     }
 
-    private ReadOnlySpan<byte> Key(MovedEntry moved) => _bytes.AsSpan(moved.Start, moved.KeyLength);
+    private ReadOnlySpan<byte> Key(MovedEntryLocation moved) => _movedEntryBuffer.AsSpan(moved.Start, moved.KeyLength);
 
     // The successor of the last key.
-    private byte[] EndKey() => [.. Key(_entriesToMove[^1]), 0];
+    private byte[] KeyAfterLastEntry() => [.. Key(_entriesToMove[^1]), 0];
 
     // Drops the oldest unused generation, or returns false if there is none. It drops only one, so that the writer is not blocked for long.
-    private bool DropGeneration(TreeTransaction transaction, VersionReader versions)
+    private bool TryDropOldestGeneration(TreeTransaction transaction, VersionReader versions)
     {
         versions.Reader.Pin();
         var cursor = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.BufferedVersions].Root);
         uint generation = cursor.SeekFirst() ? BinaryPrimitives.ReadUInt32BigEndian(cursor.CopyKey()) : uint.MaxValue;
-        if (generation >= _round.DropGenerationsBefore)
+        if (generation >= _progress.DropGenerationsBefore)
             return false;
-        Span<byte> endKey = stackalloc byte[BufferedVersionLookup.GenerationBytes];
+        Span<byte> endKey = stackalloc byte[BufferedVersionLookup.GenerationPrefixBytes];
         BinaryPrimitives.WriteUInt32BigEndian(endKey, generation + 1);
         transaction.BeginChange(usesReserve: true);
         store.Writer.DeleteRange(transaction, MvccTreeId.BufferedVersions, default, endKey, isUnbounded: false);

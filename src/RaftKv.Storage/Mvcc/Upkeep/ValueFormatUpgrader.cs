@@ -11,56 +11,56 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class ValueFormatUpgrader(TreeStore store)
 {
     // Skipping this many entries takes about as long as converting one page.
-    private const int PageCostInEntries = 32;
+    private const int SkippedEntriesPerPageOfWork = 32;
 
-    private readonly List<(byte[] Key, ValueReference Value)> _candidates = [];
-    private (int Tree, byte[] Key) _position = (0, []);
+    private readonly List<(byte[] Key, OutOfCellValueReference Value)> _candidates = [];
+    private (int Tree, byte[] Key) _resumePosition = (0, []);
     private (int Tree, byte[] Key) _nextPosition = (0, []);
 
-    public bool IsDue => store.CurrentState.MetaFields[MetaPage.HasUnpackedValuesField] != 0;
+    public bool IsDue => store.CurrentState.MetaFields[MetaPage.HasUnpackedValuesFieldIndex] != 0;
 
     /// <summary>Converts the values in about the given number of pages.</summary>
     public void Step(TreeTransaction transaction, int pagesMax)
     {
         transaction.BeginChange(usesReserve: false);
-        _nextPosition = CollectCandidates(transaction, (long)pagesMax * PageCostInEntries) is { } key
-            ? (_position.Tree, key)
-            : (_position.Tree + 1, []);
+        _nextPosition = CollectCandidates(transaction, (long)pagesMax * SkippedEntriesPerPageOfWork) is { } key
+            ? (_resumePosition.Tree, key)
+            : (_resumePosition.Tree + 1, []);
         byte[] buffer = [];
-        foreach ((byte[] candidateKey, ValueReference value) in _candidates)
+        foreach ((byte[] candidateKey, OutOfCellValueReference value) in _candidates)
         {
-            Span<byte> bytes = ScratchBuffer.Reserve(ref buffer, value.Length).AsSpan(0, value.Length);
+            Span<byte> bytes = ScratchBuffer.EnsureCapacity(ref buffer, value.UncompressedLength).AsSpan(0, value.UncompressedLength);
             store.File.ReadOverflow(value.Overflow, bytes);
-            if (!store.Writer.ValueWriter.TryPack(transaction, bytes, out ValueReference packedValue))
+            if (!store.Writer.ValueWriter.TryCompressOrFragment(transaction, bytes, out OutOfCellValueReference packedValue))
                 continue;
             transaction.Reader.Pin();
-            NodePage leaf = store.Writer.FindLeaf(transaction, _position.Tree, candidateKey);
+            NodePage leaf = store.Writer.FindWritableLeaf(transaction, _resumePosition.Tree, candidateKey);
             leaf.SetValueReference(leaf.LowerBound(candidateKey, store.File, out _), packedValue);
             transaction.FreeValue(value);
         }
-        if (_nextPosition.Tree == MetaPage.TreeCount)
-            transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
+        if (_nextPosition.Tree == MetaPage.UserTreeCount)
+            transaction.MetaFields[MetaPage.HasUnpackedValuesFieldIndex] = 0;
         transaction.EndChange();
     }
 
     /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
-    public void OnStepCommitted() => _position = _nextPosition;
+    public void OnStepCommitted() => _resumePosition = _nextPosition;
 
     // Collects the next candidates. Returns the key to continue at, or null at the end of the tree.
     private byte[]? CollectCandidates(TreeTransaction transaction, long entriesLeft)
     {
         _candidates.Clear();
-        var cursor = new TreeCursor(transaction.Reader, transaction.Trees[_position.Tree].Root);
-        for (bool hasEntry = cursor.SeekAtLeast(_position.Key); hasEntry; hasEntry = cursor.MoveNext())
+        var cursor = new TreeCursor(transaction.Reader, transaction.Trees[_resumePosition.Tree].Root);
+        for (bool hasEntry = cursor.SeekAtLeast(_resumePosition.Key); hasEntry; hasEntry = cursor.MoveNext())
         {
             if (entriesLeft-- <= 0)
                 return cursor.CopyKey();
-            if (!cursor.IsOverflow
-                || ValueReference.ReadFromEnd(cursor.Value) is not { IsUncompressedOverflow: true,
-                    Length: <= ValueReference.CompressionInputBytesMax } value)
+            if (!cursor.IsValueOverflow
+                || OutOfCellValueReference.ReadFromEnd(cursor.Value) is not { IsUncompressedOverflow: true,
+                    UncompressedLength: <= OutOfCellValueReference.CompressionInputBytesMax } value)
                 continue;
             _candidates.Add((cursor.CopyKey(), value));
-            entriesLeft -= value.Overflow.PageCount(store.PageSizeBytes) * PageCostInEntries;
+            entriesLeft -= value.Overflow.PageCount(store.PageSizeBytes) * SkippedEntriesPerPageOfWork;
         }
         return null;
     }

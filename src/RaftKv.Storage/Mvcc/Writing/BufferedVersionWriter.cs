@@ -18,33 +18,35 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
 {
     // The maximum length of a key in its history tree encoding. That encoding is longer than the key used here, so a version that fits in a history
     // cell also fits here.
-    private const int KeyBytesMax = 256;
+    private const int EncodedKeyBytesMax = 256;
 
     // The minimum size of a generation is the cache size divided by this number. Merging many small generations would read many pages.
-    private const int GenerationSizeDivisor = 16;
+    private const int CacheToGenerationSizeRatio = 16;
 
     private const double MovingAverageWeight = 1.0 / 64;
 
     // The cache size required per entry of the BufferedKeys tree. An entry takes about 40 bytes, and every checkpoint writes the whole tree.
     private const int CacheBytesPerRecentKey = 384;
 
-    private readonly long _leafBytesMax = options.SettledBytesMax ?? options.DirtyBytesMax;
-    private double _entriesPerLeaf;
+    private readonly long _inMemoryLeafBytesMax = options.SettledBytesMax ?? options.CheckpointDirtyBytesThreshold;
+    private double _averageEntriesPerLeaf;
     private long _generationStartTransactionId;                // the transaction that began the current generation
-    private long _generationBytes = long.MaxValue;    // the current generation's size; starts full, so that the previous run's generation is closed
+    private long _currentGenerationBytes =
+        long.MaxValue;    // the current generation's size; starts full, so that the previous run's generation is closed
 
     /// <summary>The most entries in <see cref="MvccTreeId.BufferedKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
     public long RecentKeysMax { get; set; } = options.CacheBytes / CacheBytesPerRecentKey;
 
     /// <summary>Estimates the number of leaves for a number of keys. Returns 0 until a leaf has been sampled.</summary>
-    public long EstimateLeafCount(long keyCount) => _entriesPerLeaf == 0 ? 0 : (long)(keyCount / _entriesPerLeaf);
+    public long EstimateLeafCount(long keyCount) => _averageEntriesPerLeaf == 0 ? 0 : (long)(keyCount / _averageEntriesPerLeaf);
 
     /// <summary>Whether all leaves fit in memory, so that no version needs to wait.</summary>
-    public bool LeavesFitInMemory(long keyCount) => _entriesPerLeaf > 0 && EstimateLeafCount(keyCount) * store.PageSizeBytes <= _leafBytesMax;
+    public bool LeavesFitInMemory(long keyCount) =>
+        _averageEntriesPerLeaf > 0 && EstimateLeafCount(keyCount) * store.PageSizeBytes <= _inMemoryLeafBytesMax;
 
     /// <summary>Adds a sample to the moving average of entries per leaf.</summary>
-    public void SampleLeaf(int entryCount) =>
-        _entriesPerLeaf += _entriesPerLeaf == 0 ? entryCount : (entryCount - _entriesPerLeaf) * MovingAverageWeight;
+    public void UpdateAverageEntriesPerLeaf(int entryCount) =>
+        _averageEntriesPerLeaf += _averageEntriesPerLeaf == 0 ? entryCount : (entryCount - _averageEntriesPerLeaf) * MovingAverageWeight;
 
     /// <summary>
     /// Whether to buffer a new inline version instead of writing it to its leaf. It is not buffered if the next checkpoint will write the leaf
@@ -57,15 +59,16 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     {
         previousVersion = default;
         TreeRoot keys = transaction.Trees[MvccTreeId.Keys];
-        if (MetaPage.FormatVersionOf(transaction.MetaFields) < StoreFormat.BufferedVersions || keys.Root.IsNone || LeavesFitInMemory(keys.Count)
-            || HistoryKeyCodec.Length(key.Length) > Math.Min(KeyBytesMax, TreeLimits.InlineKeyBytesMax(store.PageSizeBytes)))
+        if (MetaPage.FormatVersionOf(transaction.MetaFields) < StoreFormatVersion.BufferedVersions || keys.Root.IsNone
+            || LeavesFitInMemory(keys.EntryCount)
+            || HistoryKeyCodec.EncodedLength(key.Length) > Math.Min(EncodedKeyBytesMax, TreeLimits.InlineKeyBytesMax(store.PageSizeBytes)))
             return false;
-        NodePage leaf = TreeReader.FindLeaf(transaction.Reader, keys.Root, key);
-        SampleLeaf(leaf.Count);
-        if (leaf.TransactionId > store.Pages.LatestCheckpointTransactionId || LeavesFitInMemory(keys.Count))
+        NodePage leaf = TreePointReader.FindLeaf(transaction.Reader, keys.Root, key);
+        UpdateAverageEntriesPerLeaf(leaf.CellCount);
+        if (leaf.TransactionId > store.Pages.LatestCheckpointTransactionId || LeavesFitInMemory(keys.EntryCount))
             return false;
         int index = leaf.LowerBound(key, store.File, out bool keyExists);
-        if (!keyExists || (leaf.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0)
+        if (!keyExists || (leaf.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) != 0)
             return false;
         previousVersion = leaf.Value(index);
         transaction.CountPageRead();
@@ -75,12 +78,12 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     /// <summary>Stores a key's newest version as a waiting version.</summary>
     public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> version)
     {
-        Span<byte> treeKey = stackalloc byte[BufferedVersionLookup.GenerationBytes + key.Length];
+        Span<byte> treeKey = stackalloc byte[BufferedVersionLookup.GenerationPrefixBytes + key.Length];
         BinaryPrimitives.WriteUInt32BigEndian(treeKey, GetOrStartGeneration(transaction));
-        key.CopyTo(treeKey[BufferedVersionLookup.GenerationBytes..]);
+        key.CopyTo(treeKey[BufferedVersionLookup.GenerationPrefixBytes..]);
         store.Writer.Put(transaction, MvccTreeId.BufferedVersions, treeKey, version, isOverflow: false);
-        store.Writer.Put(transaction, MvccTreeId.BufferedKeys, key, treeKey[..BufferedVersionLookup.GenerationBytes], isOverflow: false);
-        _generationBytes += treeKey.Length + version.Length;
+        store.Writer.Put(transaction, MvccTreeId.BufferedKeys, key, treeKey[..BufferedVersionLookup.GenerationPrefixBytes], isOverflow: false);
+        _currentGenerationBytes += treeKey.Length + version.Length;
     }
 
     /// <summary>Removes a range of keys from the lists of waiting keys, because their versions were merged or the keys are being deleted.</summary>
@@ -95,7 +98,8 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     {
         PagePointer root = transaction.Trees[treeId].Root;
         // Check first, because even an empty delete copies pages.
-        if (!root.IsNone && TreeReader.Rank(transaction.Reader, root, to) > TreeReader.Rank(transaction.Reader, root, from))
+        if (!root.IsNone
+            && TreePointReader.CountKeysBelow(transaction.Reader, root, to) > TreePointReader.CountKeysBelow(transaction.Reader, root, from))
             store.Writer.DeleteRange(transaction, treeId, from, to, isUnbounded: false);
     }
 
@@ -103,13 +107,13 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     // generation that is still small is continued instead.
     private uint GetOrStartGeneration(TreeTransaction transaction)
     {
-        ref long generation = ref transaction.MetaFields[MvccMetaField.BufferGeneration];
+        ref long generation = ref transaction.MetaFields[MvccMetaFieldIndex.BufferGeneration];
         if (store.Pages.LatestCheckpointTransactionId >= _generationStartTransactionId
-            && _generationBytes >= options.CacheBytes / GenerationSizeDivisor)
+            && _currentGenerationBytes >= options.CacheBytes / CacheToGenerationSizeRatio)
         {
             generation++;
             _generationStartTransactionId = transaction.Id;
-            _generationBytes = 0;
+            _currentGenerationBytes = 0;
         }
         return (uint)generation;
     }

@@ -13,19 +13,19 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
     private const int BytesPerPass = 1 << 20;
 
     // The number of keys in a pass that deletes them one by one. A pass must do so if any of its keys cannot be deleted in bulk.
-    private const int KeysPerSlowPass = 512;
+    private const int KeysPerNonBulkPass = 512;
 
     // The minimum number of keys for a bulk deletion. Fewer keys are faster to delete one by one.
-    private const int BulkKeysMin = 8;
+    private const int BulkDeletionKeysMin = 8;
 
-    private readonly List<Deletion> _deletions = [];
+    private readonly List<BufferedDeletion> _deletions = [];
     private TreeNodeEntry[] _entries = [];
-    private byte[] _bytes = [];
-    private int _length;
+    private byte[] _deletionBuffer = [];
+    private int _usedBytes;
 
     // A key to delete, as laid out in the buffer. First comes its change: position, header, key and newest version. Then comes its history entry: the
     // history key and the tombstone.
-    private readonly record struct Deletion(
+    private readonly record struct BufferedDeletion(
         int Start, int KeyStart, int KeyLength, int RecordLength, int TombstoneLength, bool IsOverflow, long LeaseId)
     {
         public int RecordStart => KeyStart + KeyLength;
@@ -43,7 +43,7 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
     public int Delete(TreeTransaction transaction, VersionReader versions, KeyInterval interval, int keysMax, long revision, int subRevision)
     {
         bool canDeleteInBulk = CollectKeys(versions, interval, Math.Min(keysMax, KeysPerPass), revision, subRevision);
-        if (_deletions.Count < BulkKeysMin || !canDeleteInBulk)
+        if (_deletions.Count < BulkDeletionKeysMin || !canDeleteInBulk)
         {
             WriteEachTombstone(transaction, revision, subRevision);
             RemoveEachKey(transaction);
@@ -59,27 +59,28 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
     private bool CollectKeys(VersionReader versions, KeyInterval interval, int keysMax, long revision, int subRevision)
     {
         _deletions.Clear();
-        _length = 0;
-        bool canDeleteInBulk = versions.FormatVersion >= StoreFormat.EmbeddedPreviousVersions;
+        _usedBytes = 0;
+        bool canDeleteInBulk = versions.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions;
         versions.Reader.Pin();
         // A single key needs no cursor, which would allocate.
         if (interval.IsSingleKey)
         {
             if (versions.TryGetStoredBytes(interval.Start.Span, out ReadOnlySpan<byte> storedRecord, out bool isStoredInOverflow))
-                _deletions.Add(BufferDeletion(interval.Start.Span, storedRecord, isStoredInOverflow, revision, subRevision));
+                _deletions.Add(CopyDeletionToBuffer(interval.Start.Span, storedRecord, isStoredInOverflow, revision, subRevision));
             return false;
         }
-        VersionCursor cursor = versions.Scan(interval, versions.Revision);
+        RangeAtRevisionCursor cursor = versions.Scan(interval, versions.Revision);
         int inlineKeyBytesMax = TreeLimits.InlineKeyBytesMax(store.PageSizeBytes);
         bool hasTransientRules = writer.TransientMatcher.Rules.Count > 0;
-        while (_deletions.Count < keysMax && (canDeleteInBulk || _deletions.Count < KeysPerSlowPass) && _length < BytesPerPass && cursor.MoveNext())
+        while (_deletions.Count < keysMax && (canDeleteInBulk || _deletions.Count < KeysPerNonBulkPass) && _usedBytes < BytesPerPass
+            && cursor.MoveNext())
         {
-            Deletion deletion = BufferDeletion(
+            BufferedDeletion deletion = CopyDeletionToBuffer(
                 cursor.Key, cursor.GetStoredBytes(out bool isOverflow), isOverflow, revision, subRevision + _deletions.Count);
             bool isEligibleForBulk = !(hasTransientRules && writer.TransientMatcher.MatchesKey(Key(deletion)))
-                && RevisionEntry.CanEmbedPrevious(store.PageSizeBytes, deletion.KeyLength, deletion.RecordLength)
-                && HistoryKeyCodec.Length(deletion.KeyLength) <= inlineKeyBytesMax;
-            if (!isEligibleForBulk && _deletions.Count >= KeysPerSlowPass)
+                && RevisionsTreeEntry.CanEmbedPrevious(store.PageSizeBytes, deletion.KeyLength, deletion.RecordLength)
+                && HistoryKeyCodec.EncodedLength(deletion.KeyLength) <= inlineKeyBytesMax;
+            if (!isEligibleForBulk && _deletions.Count >= KeysPerNonBulkPass)
                 break;
             _deletions.Add(deletion);
             canDeleteInBulk &= isEligibleForBulk;
@@ -87,34 +88,35 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         return canDeleteInBulk;
     }
 
-    private Deletion BufferDeletion(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record, bool isOverflow, long revision, int subRevision)
+    private BufferedDeletion CopyDeletionToBuffer(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record, bool isOverflow, long revision, int subRevision)
     {
-        int bytesMax = HistoryKeyCodec.SuffixBytes + RevisionEntry.HeaderBytesMax + key.Length + record.Length + HistoryKeyCodec.Length(key.Length)
+        int bytesMax = HistoryKeyCodec.RevisionSuffixBytes + RevisionsTreeEntry.HeaderBytesMax + key.Length + record.Length
+            + HistoryKeyCodec.EncodedLength(key.Length)
             + VersionRecord.HeaderBytesMax;
-        if (_length + bytesMax > _bytes.Length)
-            Array.Resize(ref _bytes, Math.Max(_length + bytesMax, 2 * _bytes.Length));
-        Span<byte> bytes = _bytes.AsSpan(_length);
-        HistoryKeyCodec.WriteSuffix(bytes, revision, subRevision);
-        int keyStart = HistoryKeyCodec.SuffixBytes;
-        keyStart += RevisionEntry.WriteEmbeddingHeader(bytes[keyStart..], (ChangeKind.Delete, false), key.Length);
+        if (_usedBytes + bytesMax > _deletionBuffer.Length)
+            Array.Resize(ref _deletionBuffer, Math.Max(_usedBytes + bytesMax, 2 * _deletionBuffer.Length));
+        Span<byte> bytes = _deletionBuffer.AsSpan(_usedBytes);
+        HistoryKeyCodec.WriteRevisionSuffix(bytes, revision, subRevision);
+        int keyStart = HistoryKeyCodec.RevisionSuffixBytes;
+        keyStart += RevisionsTreeEntry.WriteEmbeddingHeader(bytes[keyStart..], (ChangeKind.Delete, false), key.Length);
         key.CopyTo(bytes[keyStart..]);
         int end = keyStart + key.Length;
         record.CopyTo(bytes[end..]);
         end += record.Length;
         int tombstoneLength = HistoryKeyCodec.Write(bytes[end..], key, revision, subRevision);
         tombstoneLength += VersionRecord.WriteDeletion(bytes[(end + tombstoneLength)..], revision, subRevision);
-        var deletion = new Deletion(
-            _length, _length + keyStart, key.Length, record.Length, tombstoneLength, isOverflow, VersionRecord.LeaseIdOf(record));
-        _length += end + tombstoneLength;
+        var deletion = new BufferedDeletion(
+            _usedBytes, _usedBytes + keyStart, key.Length, record.Length, tombstoneLength, isOverflow, VersionRecord.LeaseIdOf(record));
+        _usedBytes += end + tombstoneLength;
         return deletion;
     }
 
     private void WriteEachTombstone(TreeTransaction transaction, long revision, int subRevision)
     {
-        foreach (Deletion deletion in _deletions)
+        foreach (BufferedDeletion deletion in _deletions)
         {
             transaction.Reader.Pin();
-            ReadOnlySpan<byte> storedRecord = _bytes.AsSpan(deletion.RecordStart, deletion.RecordLength);
+            ReadOnlySpan<byte> storedRecord = _deletionBuffer.AsSpan(deletion.RecordStart, deletion.RecordLength);
             writer.PutDeletion(transaction, Key(deletion), VersionRecord.Parse(storedRecord, deletion.IsOverflow), revision, subRevision++);
         }
     }
@@ -124,31 +126,31 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         if (_entries.Length < _deletions.Count)
             _entries = new TreeNodeEntry[_deletions.Capacity];
         Span<TreeNodeEntry> entries = _entries.AsSpan(0, _deletions.Count);
-        fixed (byte* bytes = _bytes)
+        fixed (byte* bytes = _deletionBuffer)
         {
             for (int i = 0; i < entries.Length; i++)
             {
-                Deletion deletion = _deletions[i];
+                BufferedDeletion deletion = _deletions[i];
                 if (deletion.LeaseId != 0)
                     writer.DetachFromLease(transaction, deletion.LeaseId, Key(deletion));
-                int keyLength = HistoryKeyCodec.Length(deletion.KeyLength);
+                int keyLength = HistoryKeyCodec.EncodedLength(deletion.KeyLength);
                 entries[i] = CreateEntry(bytes + deletion.End, keyLength, deletion.TombstoneLength - keyLength, isOverflow: false);
             }
             store.Writer.PutSortedEntries(transaction, MvccTreeId.History, entries);
             for (int i = 0; i < entries.Length; i++)
             {
-                Deletion deletion = _deletions[i];
-                int length = deletion.End - deletion.Start - HistoryKeyCodec.SuffixBytes;
-                entries[i] = CreateEntry(bytes + deletion.Start, HistoryKeyCodec.SuffixBytes, length, deletion.IsOverflow);
-                transaction.WrittenBytes += deletion.KeyLength + deletion.RecordLength;
+                BufferedDeletion deletion = _deletions[i];
+                int length = deletion.End - deletion.Start - HistoryKeyCodec.RevisionSuffixBytes;
+                entries[i] = CreateEntry(bytes + deletion.Start, HistoryKeyCodec.RevisionSuffixBytes, length, deletion.IsOverflow);
+                transaction.KeyAndValueBytesPut += deletion.KeyLength + deletion.RecordLength;
             }
             store.Writer.PutSortedEntries(transaction, MvccTreeId.Revisions, entries);
         }
-        transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += entries.Length;
+        transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] += entries.Length;
     }
 
     private static unsafe TreeNodeEntry CreateEntry(byte* key, int keyLength, int length, bool isOverflow)
-        => TreeNodeEntry.FromBytes(key, keyLength, null, key + keyLength, length, length | (isOverflow ? NodePage.OverflowFlag : 0));
+        => TreeNodeEntry.FromBytes(key, keyLength, null, key + keyLength, length, length | (isOverflow ? NodePage.ValueOverflowFlag : 0));
 
     private void RemoveInBulk(TreeTransaction transaction)
     {
@@ -165,7 +167,7 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
 
     private void RemoveEachKey(TreeTransaction transaction)
     {
-        foreach (Deletion deletion in _deletions)
+        foreach (BufferedDeletion deletion in _deletions)
         {
             transaction.Reader.Pin();
             ReadOnlySpan<byte> key = Key(deletion);
@@ -175,5 +177,5 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         }
     }
 
-    private ReadOnlySpan<byte> Key(in Deletion deletion) => _bytes.AsSpan(deletion.KeyStart, deletion.KeyLength);
+    private ReadOnlySpan<byte> Key(in BufferedDeletion deletion) => _deletionBuffer.AsSpan(deletion.KeyStart, deletion.KeyLength);
 }

@@ -9,54 +9,54 @@ internal sealed class PreviousVersionBuffer
     private const int BytesMax = 8 << 20;
     private const int RetainedBytesMax = 1 << 20;
 
-    private readonly BatchBuffer _buffer = new();
-    private Slot[] _slots = new Slot[16];
-    private int _length;
+    private readonly GrowableBatchBuffer _buffer = new();
+    private PreviousVersionSlot[] _slotsByPutIndex = new PreviousVersionSlot[16];
+    private int _usedBytes;
 
-    private enum State : byte
+    private enum VersionLocation : byte
     {
         None,
         Buffered,
         InHistory,
     }
 
-    private readonly record struct Slot(int Start, int Length, State State, bool IsOverflow);
+    private readonly record struct PreviousVersionSlot(int Start, int Length, VersionLocation VersionLocation, bool IsOverflow);
 
     /// <summary>Whether the version that a put replaced went to the history.</summary>
-    public bool IsInHistory(int putIndex) => _slots[putIndex].State == State.InHistory;
+    public bool IsInHistory(int putIndex) => _slotsByPutIndex[putIndex].VersionLocation == VersionLocation.InHistory;
 
     /// <summary>Whether the version that a put replaced is kept here.</summary>
-    public bool IsBuffered(int putIndex) => _slots[putIndex].State == State.Buffered;
+    public bool IsBuffered(int putIndex) => _slotsByPutIndex[putIndex].VersionLocation == VersionLocation.Buffered;
 
     /// <summary>Whether the value of the version that a put replaced is in an overflow run.</summary>
-    public bool IsOverflow(int putIndex) => _slots[putIndex].IsOverflow;
+    public bool IsOverflow(int putIndex) => _slotsByPutIndex[putIndex].IsOverflow;
 
     /// <summary>The version that a put replaced, as it is stored; empty when there was none.</summary>
-    public ReadOnlySpan<byte> this[int putIndex] => _buffer.Bytes.AsSpan(_slots[putIndex].Start, _slots[putIndex].Length);
+    public ReadOnlySpan<byte> this[int putIndex] => _buffer.Bytes.AsSpan(_slotsByPutIndex[putIndex].Start, _slotsByPutIndex[putIndex].Length);
 
     /// <summary>Resets the state for a new batch with the given number of puts.</summary>
     public void BeginBatch(int putCount)
     {
-        _length = 0;
-        if (_slots.Length < putCount || _slots.Length > Math.Max(putCount, RetainedBytesMax / 16))
-            _slots = new Slot[Math.Max(16, putCount)];
-        _slots.AsSpan(0, putCount).Clear();
+        _usedBytes = 0;
+        if (_slotsByPutIndex.Length < putCount || _slotsByPutIndex.Length > Math.Max(putCount, RetainedBytesMax / 16))
+            _slotsByPutIndex = new PreviousVersionSlot[Math.Max(16, putCount)];
+        _slotsByPutIndex.AsSpan(0, putCount).Clear();
     }
 
     /// <summary>Releases the buffer after all of the batch's changes are written.</summary>
-    public void EndBatch() => _buffer.Release();
+    public void EndBatch() => _buffer.ResetToSmallBuffer();
 
     /// <summary>Whether there is room for another version. Small puts over large values can replace far more bytes than they write.</summary>
-    public bool HasRoom(int bytes) => _length + bytes <= BytesMax;
+    public bool HasRoom(int bytes) => _usedBytes + bytes <= BytesMax;
 
     /// <summary>Stores the version that a put replaced.</summary>
     public void Add(int putIndex, in VersionRecord previousVersion)
     {
-        int length = previousVersion.Write(_buffer.Reserve(_length, VersionRecord.HeaderBytesMax + previousVersion.Value.Length));
-        _slots[putIndex] = new Slot(_length, length, State.Buffered, previousVersion.IsOverflow);
-        _length += length;
+        int length = previousVersion.Write(_buffer.Reserve(_usedBytes, VersionRecord.HeaderBytesMax + previousVersion.Value.Length));
+        _slotsByPutIndex[putIndex] = new PreviousVersionSlot(_usedBytes, length, VersionLocation.Buffered, previousVersion.IsValueOverflow);
+        _usedBytes += length;
     }
 
     /// <summary>Records that the version that a put replaced was written to the history tree.</summary>
-    public void MarkInHistory(int putIndex) => _slots[putIndex] = new Slot(0, 0, State.InHistory, false);
+    public void MarkInHistory(int putIndex) => _slotsByPutIndex[putIndex] = new PreviousVersionSlot(0, 0, VersionLocation.InHistory, false);
 }

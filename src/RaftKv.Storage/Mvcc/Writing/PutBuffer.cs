@@ -8,16 +8,16 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal sealed class PutBuffer
 {
-    private const int PutBytesMax = 64 << 10;
+    private const int SinglePutBytesMax = 64 << 10;
     private const int BytesMax = 8 << 20;
     private const int RetainedBytesMax = 1 << 20;
 
     private readonly Comparison<SortEntry> _comparison;
-    private readonly BatchBuffer _buffer = new();
+    private readonly GrowableBatchBuffer _buffer = new();
     private PendingPut[] _puts = new PendingPut[16];
     private SortEntry[] _sortEntries = [];
-    private int _length;
-    private int _prefixLength;       // the length of the prefix that all keys share
+    private int _usedBytes;
+    private int _commonKeyPrefixLength;       // the length of the prefix that all keys share
     private bool _isSorted;     // whether the puts arrived in key order
 
     public PutBuffer() => _comparison = Compare;
@@ -31,45 +31,45 @@ internal sealed class PutBuffer
     public ReadOnlySpan<byte> Value(in PendingPut put) => _buffer.Bytes.AsSpan(put.KeyOffset + put.KeyLength, put.ValueLength);
 
     /// <summary>Whether a put is small enough to buffer.</summary>
-    public static bool CanBuffer(int keyLength, int valueLength) => (long)keyLength + valueLength <= PutBytesMax;
+    public static bool IsSmallEnoughToBuffer(int keyLength, int valueLength) => (long)keyLength + valueLength <= SinglePutBytesMax;
 
     /// <summary>Whether the buffer has room for another put.</summary>
     public bool HasRoom(int keyLength, int valueLength)
-        => CanBuffer(keyLength, valueLength) && _length + keyLength + valueLength <= BytesMax;
+        => IsSmallEnoughToBuffer(keyLength, valueLength) && _usedBytes + keyLength + valueLength <= BytesMax;
 
     public void Add(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long leaseId, long revision, int subRevision,
         in InitialKeyMetadata initialMetadata = default)
     {
-        Span<byte> bytes = _buffer.Reserve(_length, key.Length + value.Length);
+        Span<byte> bytes = _buffer.Reserve(_usedBytes, key.Length + value.Length);
         if (Count == _puts.Length)
             Array.Resize(ref _puts, 2 * Count);
         key.CopyTo(bytes);
         value.CopyTo(bytes[key.Length..]);
         if (Count == 0)
         {
-            _prefixLength = key.Length;
+            _commonKeyPrefixLength = key.Length;
             _isSorted = true;
         }
         else
         {
             ReadOnlySpan<byte> previousKey = Key(_puts[Count - 1]);
             _isSorted = _isSorted && previousKey.SequenceCompareTo(key) <= 0;
-            _prefixLength = Math.Min(_prefixLength, previousKey.CommonPrefixLength(key));
+            _commonKeyPrefixLength = Math.Min(_commonKeyPrefixLength, previousKey.CommonPrefixLength(key));
         }
-        _puts[Count++] = new PendingPut(_length, key.Length, value.Length, leaseId, revision, subRevision, initialMetadata);
-        _length += bytes.Length;
+        _puts[Count++] = new PendingPut(_usedBytes, key.Length, value.Length, leaseId, revision, subRevision, initialMetadata);
+        _usedBytes += bytes.Length;
     }
 
     /// <summary>
     /// Returns the puts' indexes in key order. Puts to the same key stay in arrival order. The result is valid until the buffer changes.
     /// </summary>
-    public ReadOnlySpan<SortEntry> Sort()
+    public ReadOnlySpan<SortEntry> SortByKey()
     {
         if (_sortEntries.Length < Count)
             _sortEntries = new SortEntry[_puts.Length];
         for (int i = 0; i < Count; i++)
-            _sortEntries[i] = new SortEntry(_isSorted ? 0 : SortPrefix(Key(_puts[i])[_prefixLength..]), i);
+            _sortEntries[i] = new SortEntry(_isSorted ? 0 : SortPrefix(Key(_puts[i])[_commonKeyPrefixLength..]), i);
         Span<SortEntry> entries = _sortEntries.AsSpan(0, Count);
         if (_isSorted)
             return entries;
@@ -90,8 +90,8 @@ internal sealed class PutBuffer
     public void Clear()
     {
         Count = 0;
-        _length = 0;
-        _buffer.Release();
+        _usedBytes = 0;
+        _buffer.ResetToSmallBuffer();
         if (_puts.Length * PendingPut.SizeBytes > RetainedBytesMax)
         {
             _puts = new PendingPut[16];

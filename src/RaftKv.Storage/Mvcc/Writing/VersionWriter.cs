@@ -12,35 +12,35 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter bufferedWriter)
 {
     // Uninitialized, because these buffers are always written before they are read.
-    private readonly byte[] _record = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
+    private readonly byte[] _recordBuffer = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
     private readonly byte[] _previousValueBuffer = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
     private readonly PreviousVersionBuffer _previousVersions = new();
-    private readonly RevisionEntryBuffer _changes = new(store);
+    private readonly RevisionsTreeWriteBuffer _changes = new(store);
     private byte[] _historyKey = [];
     private byte[] _historyEndKey = [];
     private byte[] _leaseKey = [];
 
-    /// <summary>Puts of the current batch that <see cref="ApplyPuts"/> has yet to apply.</summary>
+    /// <summary>Puts of the current batch that <see cref="ApplyBufferedPuts"/> has yet to apply.</summary>
     public PutBuffer PendingPuts { get; } = new();
 
     /// <summary>Which versions lose their values when the current batch replaces or deletes them.</summary>
     public TransientValueMatcher TransientMatcher { get; } = new();
 
     /// <summary>The leases from which the current batch has removed a key. Null if there are none.</summary>
-    public HashSet<long>? DetachedLeases { get; set; }
+    public HashSet<long>? LeasesWithDetachedKeys { get; set; }
 
     /// <summary>Removes a key from the index of its lease.</summary>
     public void DetachFromLease(TreeTransaction transaction, long leaseId, ReadOnlySpan<byte> key)
     {
         store.Writer.Delete(transaction, MvccTreeId.Leases, EncodeLeaseKey(leaseId, key));
-        (DetachedLeases ??= []).Add(leaseId);
+        (LeasesWithDetachedKeys ??= []).Add(leaseId);
     }
 
-    /// <summary>Buffers a put until the next <see cref="ApplyPuts"/>, or applies it immediately if it is too large to buffer.</summary>
+    /// <summary>Buffers a put until the next <see cref="ApplyBufferedPuts"/>, or applies it immediately if it is too large to buffer.</summary>
     public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long leaseId, long revision, int subRevision,
         in InitialKeyMetadata initialMetadata = default)
     {
-        if (PutBuffer.CanBuffer(key.Length, value.Length))
+        if (PutBuffer.IsSmallEnoughToBuffer(key.Length, value.Length))
         {
             PendingPuts.Add(key, value, leaseId, revision, subRevision, initialMetadata);
             return;
@@ -48,7 +48,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         _previousVersions.BeginBatch(1);
         bool isChainAnchor = PutVersion(transaction, 0, key, value, (leaseId, revision, subRevision), initialMetadata);
         _changes.Clear();
-        PutRevision(transaction, 0, key, value.Length, (revision, subRevision), isChainAnchor);
+        PutRevisionsTreeEntry(transaction, 0, key, value.Length, (revision, subRevision), isChainAnchor);
         _changes.Flush(transaction);
     }
 
@@ -56,12 +56,12 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     /// Applies the buffered puts: first the versions in key order, and then the changes in revision order. It must run before any other read or
     /// change.
     /// </summary>
-    public void ApplyPuts(TreeTransaction transaction)
+    public void ApplyBufferedPuts(TreeTransaction transaction)
     {
         if (PendingPuts.Count == 0)
             return;
         _previousVersions.BeginBatch(PendingPuts.Count);
-        foreach (PutBuffer.SortEntry sortEntry in PendingPuts.Sort())
+        foreach (PutBuffer.SortEntry sortEntry in PendingPuts.SortByKey())
         {
             ref PendingPut put = ref PendingPuts[sortEntry.Index];
             bool isChainAnchor = PutVersion(
@@ -73,14 +73,14 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         for (int i = 0; i < PendingPuts.Count; i++)
         {
             ref PendingPut put = ref PendingPuts[i];
-            PutRevision(transaction, i, PendingPuts.Key(put), put.ValueLength, (put.Revision, put.SubRevision), put.IsChainAnchor);
+            PutRevisionsTreeEntry(transaction, i, PendingPuts.Key(put), put.ValueLength, (put.Revision, put.SubRevision), put.IsChainAnchor);
         }
         _changes.Flush(transaction);
         _previousVersions.EndBatch();
         PendingPuts.Clear();
     }
 
-    private void PutRevision(
+    private void PutRevisionsTreeEntry(
         TreeTransaction transaction, int putIndex, ReadOnlySpan<byte> key, int valueLength, (long Revision, int SubRevision) position,
         bool isChainAnchor)
     {
@@ -88,17 +88,17 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         if (UsesEmbeddingFormat(transaction) && !_previousVersions.IsInHistory(putIndex) && CanEmbedPrevious(key, previousVersion.Length))
         {
             _changes.Add(transaction, (ChangeKind.Put, isChainAnchor), key, position, previousVersion, _previousVersions.IsOverflow(putIndex));
-            transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += previousVersion.IsEmpty ? 0 : 1;
+            transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] += previousVersion.IsEmpty ? 0 : 1;
         }
         else
         {
             _changes.Flush(transaction);
             transaction.BeginChange(usesReserve: false);
-            RevisionEntry.Put(store, transaction, ChangeKind.Put, key, position.Revision, position.SubRevision);
+            RevisionsTreeEntry.PutWithoutPrevious(store, transaction, ChangeKind.Put, key, position.Revision, position.SubRevision);
             transaction.EndChange();
         }
         // Count the replaced version too, because it is written again, which takes as long as a put.
-        transaction.WrittenBytes += key.Length + valueLength + previousVersion.Length;
+        transaction.KeyAndValueBytesPut += key.Length + valueLength + previousVersion.Length;
     }
 
     // Writes a key's new version. Returns true if that version is a chain anchor.
@@ -108,9 +108,9 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         transaction.BeginChange(usesReserve: false);
         // An inline value must also fit in a cell of the history tree, where it may move when it is superseded.
         int capacity = Math.Min(TreeLimits.InlineValueBytesMax(store.PageSizeBytes, key.Length),
-            TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKeyCodec.Length(key.Length)));
+            TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKeyCodec.EncodedLength(key.Length)));
         bool isOverflow = VersionRecord.HeaderBytesMax + value.Length > capacity;
-        ValueReference reference = isOverflow ? store.Writer.WriteValue(transaction, value) : default;
+        OutOfCellValueReference reference = isOverflow ? store.Writer.WriteOutOfCellValue(transaction, value) : default;
         bool shouldBuffer = FindOldVersion(transaction, key, mayBuffer: !isOverflow, out bool exists, out VersionRecord oldVersion);
         var record = new VersionRecord
         {
@@ -124,12 +124,12 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         };
         int length = WriteRecord(record, value, isOverflow, reference);
         if (shouldBuffer)
-            bufferedWriter.Put(transaction, key, _record.AsSpan(0, length));
+            bufferedWriter.Put(transaction, key, _recordBuffer.AsSpan(0, length));
         else
-            store.Writer.PutAtFoundPosition(key, _record.AsSpan(0, length), isOverflow);
+            store.Writer.PutAtFoundPosition(key, _recordBuffer.AsSpan(0, length), isOverflow);
         if (exists)
             SupersedeVersion(transaction, putIndex, key, oldVersion);
-        bool isChainAnchor = record.Version % VersionFinder.VersionsPerChainAnchor == 0 && _previousVersions.IsBuffered(putIndex);
+        bool isChainAnchor = record.Version % PastVersionFinder.VersionsPerChainAnchor == 0 && _previousVersions.IsBuffered(putIndex);
         if (isChainAnchor)
             PutHistory(transaction, key, metadata.Revision, metadata.SubRevision, length: 0, isOverflow: false);
         if (metadata.Lease != 0)
@@ -149,11 +149,11 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
             return true;
         if (isBuffered)
             bufferedWriter.RemoveKeys(transaction, key, [.. key, 0]);
-        bool isInLeaf = store.Writer.Find(transaction, MvccTreeId.Keys, key, out storedRecord, out bool wasOverflow);
+        bool isInLeaf = store.Writer.FindForUpdate(transaction, MvccTreeId.Keys, key, out storedRecord, out bool wasOverflow);
         if (isInLeaf && !exists)
             oldVersion = CopyPreviousVersion(VersionRecord.Parse(storedRecord, wasOverflow));
         exists = isInLeaf;
-        bufferedWriter.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
+        bufferedWriter.UpdateAverageEntriesPerLeaf(store.Writer.Path.PageAt(store.Writer.Path.LeafDepth).CellCount);
         return false;
     }
 
@@ -165,14 +165,14 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     {
         _previousVersions.BeginBatch(1);
         SupersedeVersion(transaction, 0, key, oldVersion);
-        int length = new VersionRecord { ModRevision = revision, SubRevision = subRevision }.WriteHeader(_record);
+        int length = new VersionRecord { ModRevision = revision, SubRevision = subRevision }.WriteHeader(_recordBuffer);
         PutHistory(transaction, key, revision, subRevision, length, isOverflow: false);
         if (_previousVersions.IsInHistory(0))
-            RevisionEntry.Put(store, transaction, ChangeKind.Delete, key, revision, subRevision);
+            RevisionsTreeEntry.PutWithoutPrevious(store, transaction, ChangeKind.Delete, key, revision, subRevision);
         else
             PutWithPrevious(
                 transaction, (ChangeKind.Delete, false), key, (revision, subRevision), _previousVersions[0], _previousVersions.IsOverflow(0));
-        transaction.WrittenBytes += key.Length + oldVersion.Value.Length;
+        transaction.KeyAndValueBytesPut += key.Length + oldVersion.Value.Length;
     }
 
     /// <summary>Removes consecutive versions of a key from the history tree, and their entries from the revisions tree.</summary>
@@ -186,11 +186,11 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         ReadOnlySpan<byte> endKey = EncodeHistoryKey(ref _historyEndKey, key, positions[0].Revision, positions[0].SubRevision + 1);
         long count = store.Writer.DeleteRange(transaction, MvccTreeId.History, startKey, endKey, isUnbounded: false);
         Invariant.Check(count == positions.Length);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         foreach ((long revision, int subRevision) in positions)
         {
             transaction.Reader.Pin();
-            HistoryKeyCodec.WriteSuffix(position, revision, subRevision);
+            HistoryKeyCodec.WriteRevisionSuffix(position, revision, subRevision);
             store.Writer.Delete(transaction, MvccTreeId.Revisions, position);
             transaction.FreeValue(store.Writer.LastRemovedValue);
         }
@@ -218,7 +218,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     }
 
     /// <summary>Removes the changes before a position, or all changes, with the versions that they carry.</summary>
-    public void RemoveChanges(TreeTransaction transaction, ReadOnlySpan<byte> position, bool isUnbounded)
+    public void RemoveChangesBefore(TreeTransaction transaction, ReadOnlySpan<byte> position, bool isUnbounded)
     {
         transaction.BeginChange(usesReserve: true);
         store.Writer.DeleteRange(transaction, MvccTreeId.Revisions, default, position, isUnbounded);
@@ -230,30 +230,30 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         (long Revision, int SubRevision) position)
     {
         transaction.BeginChange(usesReserve: true);
-        Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
-        HistoryKeyCodec.WriteSuffix(changeKey, position.Revision, position.SubRevision);
+        Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        HistoryKeyCodec.WriteRevisionSuffix(changeKey, position.Revision, position.SubRevision);
         // Delete and reinsert the entry, so that underfull pages are merged.
         store.Writer.Delete(transaction, MvccTreeId.Revisions, changeKey);
         transaction.FreeValue(store.Writer.LastRemovedValue);
-        RevisionEntry.PutWithPrevious(store, transaction, change, key, position, default, isOverflow: false);
+        RevisionsTreeEntry.PutWithPrevious(store, transaction, change, key, position, default, isOverflow: false);
         transaction.EndChange();
     }
 
     private static bool UsesEmbeddingFormat(TreeTransaction transaction) =>
-        MetaPage.FormatVersionOf(transaction.MetaFields) >= StoreFormat.EmbeddedPreviousVersions;
+        MetaPage.FormatVersionOf(transaction.MetaFields) >= StoreFormatVersion.EmbeddedPreviousVersions;
 
     private bool CanEmbedPrevious(ReadOnlySpan<byte> key, int previousVersionLength) =>
-        RevisionEntry.CanEmbedPrevious(store.PageSizeBytes, key.Length, previousVersionLength);
+        RevisionsTreeEntry.CanEmbedPrevious(store.PageSizeBytes, key.Length, previousVersionLength);
 
     private void PutWithPrevious(TreeTransaction transaction, (ChangeKind Kind, bool IsChainAnchor) change, ReadOnlySpan<byte> key,
         (long Revision, int SubRevision) position, ReadOnlySpan<byte> previousVersion, bool isOverflow)
     {
-        RevisionEntry.PutWithPrevious(store, transaction, change, key, position, previousVersion, isOverflow);
-        transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += previousVersion.IsEmpty ? 0 : 1;
+        RevisionsTreeEntry.PutWithPrevious(store, transaction, change, key, position, previousVersion, isOverflow);
+        transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] += previousVersion.IsEmpty ? 0 : 1;
     }
 
     private static bool IsChainAnchor(TreeTransaction transaction, ReadOnlySpan<byte> historyKey)
-        => TreeReader.TryGet(transaction.Reader, transaction.Trees[MvccTreeId.History].Root, historyKey, out ReadOnlySpan<byte> value, out _)
+        => TreePointReader.TryGet(transaction.Reader, transaction.Trees[MvccTreeId.History].Root, historyKey, out ReadOnlySpan<byte> value, out _)
             && value.IsEmpty;
 
     // Whether a range of the history tree has entries. Checking first avoids the page copies that a delete would make.
@@ -279,49 +279,49 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     {
         if (TransientMatcher.IsTransient(transaction, key, oldVersion))
         {
-            if (oldVersion.IsOverflow)
-                transaction.FreeValue(ValueReference.ReadFromEnd(oldVersion.Value));
-            oldVersion = oldVersion with { Value = default, IsOverflow = false };
+            if (oldVersion.IsValueOverflow)
+                transaction.FreeValue(OutOfCellValueReference.ReadFromEnd(oldVersion.Value));
+            oldVersion = oldVersion with { Value = default, IsValueOverflow = false };
         }
         if (oldVersion.LeaseId != 0)
             DetachFromLease(transaction, oldVersion.LeaseId, key);
-        int length = oldVersion.Write(_record);
+        int length = oldVersion.Write(_recordBuffer);
         if (UsesEmbeddingFormat(transaction) && CanEmbedPrevious(key, length) && _previousVersions.HasRoom(length))
         {
             _previousVersions.Add(putIndex, oldVersion);
             return;
         }
         _previousVersions.MarkInHistory(putIndex);
-        PutHistory(transaction, key, oldVersion.ModRevision, oldVersion.SubRevision, length, oldVersion.IsOverflow);
+        PutHistory(transaction, key, oldVersion.ModRevision, oldVersion.SubRevision, length, oldVersion.IsValueOverflow);
     }
 
     private void PutHistory(TreeTransaction transaction, ReadOnlySpan<byte> key, long revision, int subRevision, int length, bool isOverflow)
     {
         ReadOnlySpan<byte> historyKey = EncodeHistoryKey(ref _historyKey, key, revision, subRevision);
-        store.Writer.Put(transaction, MvccTreeId.History, historyKey, _record.AsSpan(0, length), isOverflow);
+        store.Writer.Put(transaction, MvccTreeId.History, historyKey, _recordBuffer.AsSpan(0, length), isOverflow);
     }
 
     private static ReadOnlySpan<byte> EncodeHistoryKey(ref byte[] scratch, ReadOnlySpan<byte> key, long revision, int subRevision)
     {
-        Span<byte> encodedKey = ScratchBuffer.Reserve(ref scratch, HistoryKeyCodec.Length(key.Length));
+        Span<byte> encodedKey = ScratchBuffer.EnsureCapacity(ref scratch, HistoryKeyCodec.EncodedLength(key.Length));
         return encodedKey[..HistoryKeyCodec.Write(encodedKey, key, revision, subRevision)];
     }
 
     private ReadOnlySpan<byte> EncodeLeaseKey(long leaseId, ReadOnlySpan<byte> key)
     {
-        Span<byte> encodedKey = ScratchBuffer.Reserve(ref _leaseKey, LeaseIndex.LeaseIdBytes + key.Length);
-        return encodedKey[..LeaseIndex.WriteKey(encodedKey, leaseId, key)];
+        Span<byte> encodedKey = ScratchBuffer.EnsureCapacity(ref _leaseKey, LeaseIndex.LeaseIdBytes + key.Length);
+        return encodedKey[..LeaseIndex.EncodeIndexKey(encodedKey, leaseId, key)];
     }
 
-    private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isOverflow, ValueReference reference)
+    private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isOverflow, OutOfCellValueReference reference)
     {
-        int length = record.WriteHeader(_record);
+        int length = record.WriteHeader(_recordBuffer);
         if (isOverflow)
         {
-            reference.Write(_record.AsSpan(length));
+            reference.Write(_recordBuffer.AsSpan(length));
             return length + OverflowReference.SizeBytes;
         }
-        value.CopyTo(_record.AsSpan(length));
+        value.CopyTo(_recordBuffer.AsSpan(length));
         return length + value.Length;
     }
 }

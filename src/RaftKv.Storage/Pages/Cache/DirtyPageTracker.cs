@@ -2,7 +2,7 @@ namespace RaftKv.Storage.Pages;
 
 /// <summary>
 /// Tracks the pages whose only copy is in memory, in creation order, so that the writer can spill the oldest when there are too many
-/// (<see cref="PageSpiller"/>). The cache's lock guards the count. Only the writer uses the order.
+/// (<see cref="DirtyPageSpiller"/>). The cache's lock guards the count. Only the writer uses the order.
 /// </summary>
 internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, PageFrameAllocator frames, int pageSizeBytes)
 {
@@ -14,16 +14,16 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     private Queue<uint> _dirtyBeforeCheckpoint = new();      // dirtied before the last freeze
     private readonly Queue<uint> _requeuedPages = new();    // returned unwritten by the background thread; guarded by the cache's lock
     private int _pagesLeftToPrune;
-    private long _count;
+    private long _dirtyPageCount;
 
     /// <summary>The size of the dirty pages.</summary>
-    public long Bytes => Volatile.Read(ref _count) * pageSizeBytes;
+    public long DirtyBytes => Volatile.Read(ref _dirtyPageCount) * pageSizeBytes;
 
     /// <summary>Whether dirty pages use more than three quarters of the page budget.</summary>
-    public bool IsOverLimit => Volatile.Read(ref _count) > frames.DirtyPagesMax;
+    public bool IsOverLimit => Volatile.Read(ref _dirtyPageCount) > frames.DirtyPagesMax;
 
     /// <summary>Whether dirty pages are close to their limit, so that background writes should start.</summary>
-    public bool IsNearLimit => Volatile.Read(ref _count) > frames.DirtyPagesMax - frames.DirtyPagesMax / NearLimitMarginDivisor;
+    public bool IsNearLimit => Volatile.Read(ref _dirtyPageCount) > frames.DirtyPagesMax - frames.DirtyPagesMax / NearLimitMarginDivisor;
 
     /// <summary>Hands pages to <see cref="BackgroundPageWriter"/> for writing. Writer only, between two changes.</summary>
     public void MarkBeingWritten(List<uint> pages)
@@ -72,13 +72,13 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <param name="isWriterChange">True if the writer created or will change the page. False if a checkpoint is sealing it.</param>
     public void Add(uint page, bool isWriterChange)
     {
-        _count++;
+        _dirtyPageCount++;
         if (isWriterChange)
             _unwrittenPages.Enqueue(page);
     }
 
     /// <summary>Decrements the count of dirty pages. Under the cache's lock.</summary>
-    public void DecrementCount() => _count--;
+    public void DecrementCount() => _dirtyPageCount--;
 
     /// <summary>Assigns the current dirty pages to the checkpoint that is starting. Writer only.</summary>
     /// <remarks>The checkpoint skips replaced pages that only an open reader can reach. Those pages are spilled afterwards.</remarks>

@@ -14,9 +14,9 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     private const int EvictionBatchSize = 64;
     private const int SpinsBeforeSleep = 256;
 
-    private const string InUseReason = "is in use by running operations";
+    private const string CacheInUseMessage = "is in use by running operations";
 
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan FreeFrameWaitMax = TimeSpan.FromSeconds(30);
 
     private readonly Lock _lock;
     private readonly string _fileName;
@@ -24,7 +24,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     private readonly PageTable _table;
     private readonly PageFramePool _frames;
     private readonly int _spareFramesMin;
-    private uint _clockHand;
+    private uint _evictionClockHand;
     private int _evictionBackoff;
     private bool _disposed;
 
@@ -42,7 +42,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     public long DirtyPagesMax => _frames.PagesMax - _frames.PagesMax / 4 - _spareFramesMin;
 
     /// <summary>Bytes of native memory in use.</summary>
-    public long Bytes => _frames.Bytes;
+    public long NativeMemoryBytes => _frames.NativeMemoryBytes;
 
     /// <summary>Takes an uninitialized frame. If none is available, waits for older accesses to end.</summary>
     /// <remarks>
@@ -61,7 +61,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
             }
             // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
             startedAt ??= TimeProvider.System.GetTimestamp();
-            if (TimeProvider.System.GetElapsedTime(startedAt.Value) >= WaitMax)
+            if (TimeProvider.System.GetElapsedTime(startedAt.Value) >= FreeFrameWaitMax)
                 throw CreateCacheFullError("was held by operations that take more than half a minute");
         }
     }
@@ -70,37 +70,37 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     public bool TryTake(ReaderSlot reader, out long frameAddress)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        EvictAhead();
+        EvictInAdvance();
         if (_frames.AvailableFrames > 1)
-            _ = _frames.TryGrowTable();
+            _ = _frames.TryGrowPageTable();
         frameAddress = 0;
         if (_frames.AvailableFrames <= 0 && !_readers.IsOldestAccess(reader))
             return false;
-        return _frames.TryTake(out frameAddress) ? true : throw CreateCacheFullError(InUseReason);
+        return _frames.TryTake(out frameAddress) ? true : throw CreateCacheFullError(CacheInUseMessage);
     }
 
     /// <summary>Frees a frame that no reader can access.</summary>
     public void Free(long frameAddress) => _frames.Free(frameAddress);
 
     /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
-    public void Retire(long frameAddress) => _frames.Retire(frameAddress);
+    public void FreeAfterReadersFinish(long frameAddress) => _frames.Retire(frameAddress);
 
     /// <summary>
     /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
     /// </summary>
-    public PageTableEntry* GetOrAddEntry(uint page, long frameAddress)
+    public PageTableEntry* GetOrAddPageTableEntry(uint page, long frameAddress)
     {
-        if (_frames.TryGrowTable())
-            return _table.Add(page);
+        if (_frames.TryGrowPageTable())
+            return _table.GetOrAdd(page);
         _frames.Free(frameAddress);
-        throw CreateCacheFullError(InUseReason);
+        throw CreateCacheFullError(CacheInUseMessage);
     }
 
     private StorageBusyException CreateCacheFullError(string reason)
-        => new($"{_fileName}: the whole page cache of {_frames.Bytes} bytes {reason}; request less data at once, or raise CacheBytes.");
+        => new($"{_fileName}: the whole page cache of {_frames.NativeMemoryBytes} bytes {reason}; request less data at once, or raise CacheBytes.");
 
     // Evicts frames in advance, because an evicted frame is reusable only after the current accesses end.
-    private void EvictAhead()
+    private void EvictInAdvance()
     {
         if (_frames.AvailableFrames >= _spareFramesMin)
             return;
@@ -119,22 +119,22 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         int evictedCount = 0;
         for (ulong scannedLeafCount = 0; scannedLeafCount < 2UL * leafCount && evictedCount < EvictionBatchSize;)
         {
-            if (_clockHand >= leafCount)
-                _clockHand = 0;
-            PageTableEntry* entries = _table.GetLeaf(_clockHand);
+            if (_evictionClockHand >= leafCount)
+                _evictionClockHand = 0;
+            PageTableEntry* entries = _table.GetLeaf(_evictionClockHand);
             uint leavesToAdvance = 1;
             if (entries == null)
-                leavesToAdvance = _table.LeavesToSkip(_clockHand);
-            else if (!EvictFrom(entries, ref evictedCount))
-                _frames.RetireTableNode(_table.RemoveLeaf(_clockHand));
-            _clockHand += leavesToAdvance;
+                leavesToAdvance = _table.MissingLeavesToSkip(_evictionClockHand);
+            else if (!EvictFromPageTableLeaf(entries, ref evictedCount))
+                _frames.RetireTableNode(_table.RemoveLeaf(_evictionClockHand));
+            _evictionClockHand += leavesToAdvance;
             scannedLeafCount += leavesToAdvance;
         }
         return evictedCount;
     }
 
     // Evicts pages from one leaf of the page table. Returns true if any of the leaf's entries is still needed.
-    private bool EvictFrom(PageTableEntry* entries, ref int evictedCount)
+    private bool EvictFromPageTableLeaf(PageTableEntry* entries, ref int evictedCount)
     {
         bool isLeafInUse = false;
         for (int i = 0; i < PageTable.EntriesPerLeaf; i++)

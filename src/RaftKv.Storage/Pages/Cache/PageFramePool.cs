@@ -12,8 +12,8 @@ internal sealed unsafe class PageFramePool : IDisposable
 {
     private const int FramesMin = 320;
     private const int ReserveFramesMin = 64;
-    private const int ReserveDivisor = 16;
-    private const int TableRootDivisor = 128;
+    private const int ReserveFramesDivisor = 16;
+    private const int PageTableRootBudgetDivisor = 128;
 
     private readonly ReaderRegistry _readers;
     private readonly PageTable _table;
@@ -21,7 +21,7 @@ internal sealed unsafe class PageFramePool : IDisposable
     private readonly long _framesMax;
     private readonly FrameSlabAllocator _slabs;
     private readonly Stack<long> _freeFrames = new();
-    private readonly Queue<RetiredMemory> _retired = new();
+    private readonly Queue<RetiredMemory> _retiredMemory = new();
     private readonly List<long> _pinnedFrames = [];
     private long _allocatedFrameCount;
     private long _pageTableFrameCount;
@@ -32,8 +32,8 @@ internal sealed unsafe class PageFramePool : IDisposable
         _table = table;
         _pageSizeBytes = pageSizeBytes;
         long frameCount = Math.Max(budgetBytes / pageSizeBytes, FramesMin);
-        _framesMax = frameCount - frameCount / TableRootDivisor;
-        FrameBudget = _framesMax - Math.Max(frameCount / ReserveDivisor, ReserveFramesMin);
+        _framesMax = frameCount - frameCount / PageTableRootBudgetDivisor;
+        FrameBudget = _framesMax - Math.Max(frameCount / ReserveFramesDivisor, ReserveFramesMin);
         _slabs = new FrameSlabAllocator(pageSizeBytes, _framesMax);
     }
 
@@ -46,13 +46,13 @@ internal sealed unsafe class PageFramePool : IDisposable
     public long PagesMax => Math.Max(FrameBudget - Volatile.Read(ref _pageTableFrameCount), FrameBudget / 4);
 
     /// <summary>The frames that are free or retired, excluding the reserve.</summary>
-    public long FreeOrRetiredFrames => AvailableFrames + _retired.Count;
+    public long FreeOrRetiredFrames => AvailableFrames + _retiredMemory.Count;
 
     /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
     public long AvailableFrames => _freeFrames.Count + FrameBudget - _allocatedFrameCount;
 
     /// <summary>Bytes of native memory in use.</summary>
-    public long Bytes => _slabs.CommittedBytes + _table.RootBytes;
+    public long NativeMemoryBytes => _slabs.CommittedBytes + _table.RootBytes;
 
     /// <summary>Takes an uninitialized frame, from the reserve if necessary. Returns false if there is none.</summary>
     public bool TryTake(out long frameAddress)
@@ -67,9 +67,9 @@ internal sealed unsafe class PageFramePool : IDisposable
     }
 
     /// <summary>Gives the page table enough memory for one more entry. The table keeps that memory. Returns false if there is no frame.</summary>
-    public bool TryGrowTable()
+    public bool TryGrowPageTable()
     {
-        while (!_table.HasFreeNodes)
+        while (!_table.HasFreeNodesForOneEntry)
         {
             if (!TryTake(out long frameAddress))
                 return false;
@@ -83,25 +83,25 @@ internal sealed unsafe class PageFramePool : IDisposable
     public void Free(long frameAddress) => _freeFrames.Push(frameAddress);
 
     /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
-    public void Retire(long frameAddress) => _retired.Enqueue(new RetiredMemory(frameAddress, _readers.Epoch, false));
+    public void Retire(long frameAddress) => _retiredMemory.Enqueue(new RetiredMemory(frameAddress, _readers.ReclamationEpoch, false));
 
     /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
-    public void RetireTableNode(long node) => _retired.Enqueue(new RetiredMemory(node, _readers.Epoch, true));
+    public void RetireTableNode(long node) => _retiredMemory.Enqueue(new RetiredMemory(node, _readers.ReclamationEpoch, true));
 
     /// <summary>
     /// Frees retired memory that was unlinked before the oldest running access began. A frame that an idle reader has pinned stays retired.
     /// </summary>
     public void FreeRetired()
     {
-        if (_retired.Count == 0)
+        if (_retiredMemory.Count == 0)
             return;
-        if (_retired.Peek().Epoch == _readers.Epoch)
+        if (_retiredMemory.Peek().Epoch == _readers.ReclamationEpoch)
             _readers.AdvanceEpoch();
         long oldestEpoch = _readers.OldestAccessEpoch();
         _readers.ListPinnedFrames(_pinnedFrames);       // read this second: a reader publishes its held frame before it ends its access
-        for (int i = _retired.Count; i > 0 && _retired.Peek().Epoch < oldestEpoch; i--)
+        for (int i = _retiredMemory.Count; i > 0 && _retiredMemory.Peek().Epoch < oldestEpoch; i--)
         {
-            RetiredMemory retired = _retired.Dequeue();
+            RetiredMemory retired = _retiredMemory.Dequeue();
             if (retired.IsTableNode)
                 _table.ReturnNode(retired.Address);
             else if (_pinnedFrames.Contains(retired.Address))

@@ -10,13 +10,13 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
         {
             uint checksum = checksums.ChecksumOf(pointer);
             if (checksum == 0)
-                throw file.ReportCorruption(pointer.Page, $"a pointer leads to page {pointer.Page}, which was never written");
-            byte* frame = TryRead(pointer.Page, checksum, reader);
+                throw file.ReportCorruption(pointer.PageNumber, $"a pointer leads to page {pointer.PageNumber}, which was never written");
+            byte* frame = TryRead(pointer.PageNumber, checksum, reader);
             if (frame != null)
                 return frame;
             // A checkpoint may have resealed this spilled page during the read. The page is then cached or has a new checksum, so retry.
             if (!WasWrittenSince(pointer, checksum))
-                throw file.ReportChecksumMismatch(pointer.Page);
+                throw file.ReportChecksumMismatch(pointer.PageNumber);
         }
     }
 
@@ -24,7 +24,7 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
     {
         lock (cacheLock)
         {
-            PageTableEntry* entry = table.Find(pointer.Page);
+            PageTableEntry* entry = table.Find(pointer.PageNumber);
             return (entry != null && entry->FrameAddress != 0) || checksums.ChecksumOf(pointer) != checksum;
         }
     }

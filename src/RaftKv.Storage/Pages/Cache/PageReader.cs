@@ -18,15 +18,15 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     public PageFile File { get; } = cache.File;
 
     /// <summary>Changes whenever previously found addresses become invalid.</summary>
-    public int PinVersion { get; private set; }
+    public int AddressValidityStamp { get; private set; }
 
     /// <summary>Begins an access, and ends the previous access.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Pin()
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
-        PinVersion++;
-        Interlocked.Exchange(ref slot.AccessEpoch, registry.Epoch);   // a full fence, so the access is visible before any entry is read
+        AddressValidityStamp++;
+        Interlocked.Exchange(ref slot.AccessEpoch, registry.ReclamationEpoch);   // a full fence, so the access is visible before any entry is read
     }
 
     /// <summary>Ends an access, but keeps one page pinned until the next access ends. Addresses within that page stay valid.</summary>
@@ -35,33 +35,33 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     public void UnpinExcept(NodePage page)
     {
         Volatile.Write(ref slot.PinnedFrameAddress, (long)page.Start);
-        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);    // in this order: see FramePool.FreeRetired
+        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);    // in this order: see FramePool.FreeRetired
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Unpin()
     {
-        PinVersion++;
+        AddressValidityStamp++;
         Volatile.Write(ref slot.PinnedFrameAddress, 0);
-        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);
+        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);
     }
 
     /// <summary>Resets the reader for the slot's next owner.</summary>
-    public void Begin() => _hasEnded = false;
+    public void ResetForNewOwner() => _hasEnded = false;
 
     /// <summary>Releases the slot, which another reader may take immediately. This ends any access and invalidates all addresses.</summary>
-    public void End()
+    public void ReleaseSlot()
     {
         _hasEnded = true;
-        PinVersion++;
+        AddressValidityStamp++;
         ReaderRegistry.Release(slot);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public NodePage Get(PagePointer pointer)
     {
-        Invariant.Check(slot.AccessEpoch != ReaderSlot.Idle);    // otherwise the frame could be reused
-        byte* frame = cache.Find(pointer.Page);
+        Invariant.Check(slot.AccessEpoch != ReaderSlot.IdleSentinel);    // otherwise the frame could be reused
+        byte* frame = cache.Find(pointer.PageNumber);
         return new NodePage(frame != null ? frame : Load(pointer));
     }
 
@@ -70,7 +70,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     {
         try
         {
-            return cache.Load(pointer, slot);
+            return cache.LoadIntoCache(pointer, slot);
         }
         catch
         {

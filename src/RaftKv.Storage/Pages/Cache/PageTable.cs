@@ -28,7 +28,7 @@ internal sealed unsafe class PageTable : IDisposable
     private const int InitialRootLength = 64;
 
     private readonly Stack<long> _freeNodes = new();
-    private readonly List<long> _roots = [];    // readers may still use the earlier ones
+    private readonly List<long> _allocatedRootArrays = [];    // readers may still use the earlier ones
     private PageTableEntry*** _root;
     private uint _rootLength;
 
@@ -40,8 +40,8 @@ internal sealed unsafe class PageTable : IDisposable
     /// <summary>The native memory of the root arrays, in addition to the pieces.</summary>
     public long RootBytes { get; private set; }
 
-    /// <summary>Whether enough memory is available for one <see cref="Add"/>.</summary>
-    public bool HasFreeNodes => _freeNodes.Count >= 2;
+    /// <summary>Whether enough memory is available for one <see cref="GetOrAdd"/>.</summary>
+    public bool HasFreeNodesForOneEntry => _freeNodes.Count >= 2;
 
     /// <summary>Returns a page's entry, or null if its leaf does not exist.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -65,7 +65,7 @@ internal sealed unsafe class PageTable : IDisposable
     /// <summary>
     /// Returns how many leaves a scan can skip from a missing leaf: the rest of the branch if the branch is missing too, and otherwise 1.
     /// </summary>
-    public uint LeavesToSkip(uint leafIndex)
+    public uint MissingLeavesToSkip(uint leafIndex)
         => leafIndex >> BranchShift < _rootLength && _root[leafIndex >> BranchShift] != null ? 1 : BranchMask + 1 - (leafIndex & BranchMask);
 
     /// <summary>Adds memory for the table's nodes.</summary>
@@ -78,8 +78,8 @@ internal sealed unsafe class PageTable : IDisposable
     /// <summary>Reuses the memory of a leaf that no reader can access any more.</summary>
     public void ReturnNode(long node) => _freeNodes.Push(node);
 
-    /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasFreeNodes"/> must be true.</summary>
-    public PageTableEntry* Add(uint page)
+    /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasFreeNodesForOneEntry"/> must be true.</summary>
+    public PageTableEntry* GetOrAdd(uint page)
     {
         uint leafIndex = page >> LeafShift;
         if (leafIndex >> BranchShift >= _rootLength)
@@ -121,7 +121,7 @@ internal sealed unsafe class PageTable : IDisposable
         // Fill the new root before publishing it, because a reader that checked the old length may already use it.
         Volatile.WriteBarrier();
         _root = root;
-        _roots.Add((long)root);
+        _allocatedRootArrays.Add((long)root);
         RootBytes += length * sizeof(PageTableEntry**);
         Volatile.Write(ref _rootLength, length);
     }
@@ -129,8 +129,8 @@ internal sealed unsafe class PageTable : IDisposable
     public void Dispose()
     {
         Volatile.Write(ref _rootLength, 0);
-        foreach (long root in _roots)
+        foreach (long root in _allocatedRootArrays)
             NativeMemory.Free((void*)root);
-        _roots.Clear();
+        _allocatedRootArrays.Clear();
     }
 }

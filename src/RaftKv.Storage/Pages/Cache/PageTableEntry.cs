@@ -13,11 +13,11 @@ internal struct PageTableEntry
     public long FrameAddress;
 
     /// <summary>The checksum of the content that this process last wrote to the page. It is valid while <see cref="WriteState"/> is not 0.</summary>
-    public uint Checksum;
+    public uint LastWrittenChecksum;
 
     /// <summary>
-    /// Nonzero once this process has written the page's current content, which makes <see cref="Checksum"/> valid. See
-    /// <see cref="PendingChecksumTracker.Prune"/>.
+    /// Nonzero once this process has written the page's current content, which makes <see cref="LastWrittenChecksum"/> valid. See
+    /// <see cref="PendingChecksumTracker.PruneUnneededChecksums"/>.
     /// </summary>
     public byte WriteState;
 

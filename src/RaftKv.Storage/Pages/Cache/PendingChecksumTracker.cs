@@ -15,12 +15,12 @@ internal sealed unsafe class PendingChecksumTracker(
     {
         if (pointer.Checksum != 0)
             return pointer.Checksum;
-        PageTableEntry* entry = table.Find(pointer.Page);
-        return entry != null && Volatile.Read(ref entry->WriteState) != 0 ? entry->Checksum : 0;
+        PageTableEntry* entry = table.Find(pointer.PageNumber);
+        return entry != null && Volatile.Read(ref entry->WriteState) != 0 ? entry->LastWrittenChecksum : 0;
     }
 
     /// <summary>Whether a checkpoint has to write the page. The reader must be pinned.</summary>
-    public bool NeedsWriting(uint page)
+    public bool NeedsCheckpointWrite(uint page)
     {
         PageTableEntry* entry = table.Find(page);
         return entry != null && (Volatile.Read(ref entry->DirtyState) != 0 || Volatile.Read(ref entry->LacksChildChecksums) != 0);
@@ -48,8 +48,8 @@ internal sealed unsafe class PendingChecksumTracker(
         lock (cacheLock)
         {
             PageTableEntry* entry = table.Find(page);
-            // NeedsWriting and ChecksumOf read these fields without the lock, so write each flag after the data that it guards.
-            entry->Checksum = checksum;
+            // NeedsCheckpointWrite and ChecksumOf read these fields without the lock, so write each flag after the data that it guards.
+            entry->LastWrittenChecksum = checksum;
             Volatile.Write(ref entry->LacksChildChecksums, (byte)(hasChildChecksums ? 0 : 1));
             Volatile.Write(ref entry->WriteState, WrittenSinceCheckpoint);
             if (entry->DirtyState == 0)
@@ -73,14 +73,14 @@ internal sealed unsafe class PendingChecksumTracker(
         lock (cacheLock)
         {
             PageTableEntry* entry = table.Find(page);
-            frames.Retire(entry->FrameAddress);
+            frames.FreeAfterReadersFinish(entry->FrameAddress);
             Volatile.Write(ref entry->FrameAddress, frame);
         }
     }
 
     /// <summary>
     /// Fills in a private page's checksums for the children that were written before the last checkpoint ended. This is needed while the next
-    /// checkpoint is running; see <see cref="Prune"/>.
+    /// checkpoint is running; see <see cref="PruneUnneededChecksums"/>.
     /// </summary>
     public void FillChildChecksums(NodePage page)
     {
@@ -88,12 +88,12 @@ internal sealed unsafe class PendingChecksumTracker(
             return;
         lock (cacheLock)
         {
-            for (int i = 0; i < page.Count; i++)
+            for (int i = 0; i < page.CellCount; i++)
             {
                 PagePointer child = page.Child(i);
-                PageTableEntry* entry = child.Checksum == 0 ? table.Find(child.Page) : null;
+                PageTableEntry* entry = child.Checksum == 0 ? table.Find(child.PageNumber) : null;
                 if (entry != null && entry->WriteState == WrittenBeforeCheckpoint && (entry->LacksChildChecksums | entry->DirtyState) == 0)
-                    page.SetChild(i, child with { Checksum = entry->Checksum });
+                    page.SetChild(i, child with { Checksum = entry->LastWrittenChecksum });
             }
         }
     }
@@ -124,7 +124,7 @@ internal sealed unsafe class PendingChecksumTracker(
     /// seals it (<see cref="FillChildChecksums(NodePage)"/>).</para>
     /// <para>A page that was spilled without its children's checksums will be written again, so its checksum is kept until then.</para>
     /// </remarks>
-    public bool Prune(ref uint leafIndex, uint leafCount, bool mayDiscard, ReadOnlySpan<uint> roots)
+    public bool PruneUnneededChecksums(ref uint leafIndex, uint leafCount, bool mayDiscard, ReadOnlySpan<uint> roots)
     {
         lock (cacheLock)
         {

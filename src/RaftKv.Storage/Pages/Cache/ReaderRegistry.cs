@@ -8,12 +8,12 @@ internal sealed class ReaderRegistry
 {
     private readonly Lock _growLock = new();
     private ReaderSlot[] _slots = NewSlots(0, 16);
-    private long _epoch = 1;
+    private long _reclamationEpoch = 1;
 
     /// <summary>The current epoch; it advances after frames were unlinked.</summary>
-    public long Epoch => Volatile.Read(ref _epoch);
+    public long ReclamationEpoch => Volatile.Read(ref _reclamationEpoch);
 
-    public void AdvanceEpoch() => Interlocked.Increment(ref _epoch);
+    public void AdvanceEpoch() => Interlocked.Increment(ref _reclamationEpoch);
 
     /// <summary>Takes a free slot, making more when all are taken.</summary>
     public ReaderSlot Acquire()
@@ -38,9 +38,9 @@ internal sealed class ReaderRegistry
 
     public static void Release(ReaderSlot slot)
     {
-        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);
+        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);
         Volatile.Write(ref slot.PinnedFrameAddress, 0);
-        Volatile.Write(ref slot.SnapshotTransactionId, ReaderSlot.Idle);
+        Volatile.Write(ref slot.SnapshotTransactionId, ReaderSlot.IdleSentinel);
         Volatile.Write(ref slot.InUseFlag, 0);
     }
 
@@ -53,7 +53,9 @@ internal sealed class ReaderRegistry
         return currentTransactionId;
     }
 
-    /// <summary>Returns the newest snapshot in use at or before the given transaction, or <see cref="ReaderSlot.Idle"/> if there is none.</summary>
+    /// <summary>
+    /// Returns the newest snapshot in use at or before the given transaction, or <see cref="ReaderSlot.IdleSentinel"/> if there is none.
+    /// </summary>
     public long NewestSnapshotUpTo(long transactionId)
     {
         Interlocked.MemoryBarrier();
@@ -64,7 +66,7 @@ internal sealed class ReaderRegistry
             if (snapshot <= transactionId)
                 newestSnapshot = Math.Max(newestSnapshot, snapshot);
         }
-        return newestSnapshot < 0 ? ReaderSlot.Idle : newestSnapshot;
+        return newestSnapshot < 0 ? ReaderSlot.IdleSentinel : newestSnapshot;
     }
 
     /// <summary>Whether any reader's snapshot is at or after <c>first</c> and before <c>end</c>.</summary>
@@ -84,7 +86,7 @@ internal sealed class ReaderRegistry
     public long OldestAccessEpoch()
     {
         Interlocked.MemoryBarrier();
-        long oldestEpoch = Epoch;
+        long oldestEpoch = ReclamationEpoch;
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
             oldestEpoch = Math.Min(oldestEpoch, Volatile.Read(ref slot.AccessEpoch));
         return oldestEpoch;
@@ -118,7 +120,7 @@ internal sealed class ReaderRegistry
     }
 
     /// <summary>How many slots are taken.</summary>
-    public int Count()
+    public int CountTakenSlots()
     {
         int count = 0;
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))

@@ -6,15 +6,15 @@ namespace RaftKv.Storage.Pages;
 [StructLayout(LayoutKind.Explicit, Size = 192)]
 internal sealed class ReaderSlot(int slotIndex)
 {
-    public const long Idle = long.MaxValue;
+    public const long IdleSentinel = long.MaxValue;
 
     /// <summary>
-    /// The transaction that the reader sees, or <see cref="Idle"/>. Pages freed by later transactions are not reused while it is set.
+    /// The transaction that the reader sees, or <see cref="IdleSentinel"/>. Pages freed by later transactions are not reused while it is set.
     /// </summary>
-    [FieldOffset(64)] public long SnapshotTransactionId = Idle;
+    [FieldOffset(64)] public long SnapshotTransactionId = IdleSentinel;
 
-    /// <summary>The epoch in which the reader's access began, or <see cref="Idle"/>. Frames unlinked since then are not reused.</summary>
-    [FieldOffset(72)] public long AccessEpoch = Idle;
+    /// <summary>The epoch in which the reader's access began, or <see cref="IdleSentinel"/>. Frames unlinked since then are not reused.</summary>
+    [FieldOffset(72)] public long AccessEpoch = IdleSentinel;
 
     /// <summary>The frame that the reader keeps pinned while it is idle, or 0 for none.</summary>
     [FieldOffset(80)] public long PinnedFrameAddress;

@@ -18,8 +18,8 @@ internal sealed unsafe class TreePageCache : IDisposable
         PageSizeBytes = file.PageSizeBytes;
         _frames = new PageFrameAllocator(_lock, file, readers, Table, budgetBytes);
         DirtyPages = new DirtyPageTracker(_lock, Table, _frames, PageSizeBytes);
-        Checksums = new PendingChecksumTracker(_lock, Table, _frames, DirtyPages, PageSizeBytes);
-        _loader = new PageLoader(_lock, file, Table, _frames, Checksums);
+        PendingChecksums = new PendingChecksumTracker(_lock, Table, _frames, DirtyPages, PageSizeBytes);
+        _loader = new PageLoader(_lock, file, Table, _frames, PendingChecksums);
     }
 
     public int PageSizeBytes { get; }
@@ -32,7 +32,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     public DirtyPageTracker DirtyPages { get; }
 
     /// <summary>The checksums that are not yet stored in the pointers to their pages.</summary>
-    public PendingChecksumTracker Checksums { get; }
+    public PendingChecksumTracker PendingChecksums { get; }
 
     /// <summary>The native memory in use for pages and the page table.</summary>
     public long AllocatedBytes
@@ -40,14 +40,14 @@ internal sealed unsafe class TreePageCache : IDisposable
         get
         {
             lock (_lock)
-                return _frames.Bytes;
+                return _frames.NativeMemoryBytes;
         }
     }
 
     /// <summary>Prefetches the start of a cached page into the CPU cache.</summary>
-    public void Prefetch(PagePointer pointer)
+    public void PrefetchIntoCpuCache(PagePointer pointer)
     {
-        PageTableEntry* entry = Table.Find(pointer.Page);
+        PageTableEntry* entry = Table.Find(pointer.PageNumber);
         long frame = entry == null ? 0 : Volatile.Read(ref entry->FrameAddress);
         if (frame == 0)
             return;
@@ -68,20 +68,20 @@ internal sealed unsafe class TreePageCache : IDisposable
     }
 
     /// <summary>Reads a page into the cache. The reader must be pinned.</summary>
-    public byte* Load(PagePointer pointer, ReaderSlot reader) => PublishFrame(pointer.Page, Read(pointer, reader));
+    public byte* LoadIntoCache(PagePointer pointer, ReaderSlot reader) => PublishFrame(pointer.PageNumber, ReadIntoPrivateFrame(pointer, reader));
 
     /// <summary>
-    /// Reads an uncached page into a private frame, which the caller passes to <see cref="AdoptFrame"/>, <see cref="PublishFrame"/> or
+    /// Reads an uncached page into a private frame, which the caller passes to <see cref="UseFrameForNewPage"/>, <see cref="PublishFrame"/> or
     /// <see cref="FreeFrame"/>. The reader must be pinned.
     /// </summary>
-    public byte* Read(PagePointer pointer, ReaderSlot reader) => _loader.Read(pointer, reader);
+    public byte* ReadIntoPrivateFrame(PagePointer pointer, ReaderSlot reader) => _loader.Read(pointer, reader);
 
     /// <summary>Publishes a frame that was read, unless another thread cached the page first. Returns the cached frame.</summary>
     public byte* PublishFrame(uint page, byte* frame)
     {
         lock (_lock)
         {
-            PageTableEntry* entry = _frames.GetOrAddEntry(page, (long)frame);
+            PageTableEntry* entry = _frames.GetOrAddPageTableEntry(page, (long)frame);
             if (entry->FrameAddress != 0)
             {
                 _frames.Free((long)frame);
@@ -102,28 +102,28 @@ internal sealed unsafe class TreePageCache : IDisposable
     }
 
     /// <summary>Uses a private frame, which holds a copy of another page, for a new page. Writer only.</summary>
-    public void AdoptFrame(uint page, byte* frame)
+    public void UseFrameForNewPage(uint page, byte* frame)
     {
         lock (_lock)
-            Create(page, (long)frame);
+            CreateDirtyPage(page, (long)frame);
     }
 
     /// <summary>Allocates a frame for a new page, and marks it dirty. Writer only.</summary>
-    public byte* Create(uint page, ReaderSlot writer)
+    public byte* CreateDirtyPage(uint page, ReaderSlot writer)
     {
         lock (_lock)
         {
             if (_frames.TryTake(writer, out long frame))
-                return Create(page, frame);
+                return CreateDirtyPage(page, frame);
         }
         long freedFrame = _frames.Take(writer);
         lock (_lock)
-            return Create(page, freedFrame);
+            return CreateDirtyPage(page, freedFrame);
     }
 
-    private byte* Create(uint page, long frame)
+    private byte* CreateDirtyPage(uint page, long frame)
     {
-        PageTableEntry* entry = _frames.GetOrAddEntry(page, frame);
+        PageTableEntry* entry = _frames.GetOrAddPageTableEntry(page, frame);
         Invariant.Check(entry->FrameAddress == 0);
         *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, ReferencedBit = 1 };
         DirtyPages.Add(page, isWriterChange: true);
@@ -190,7 +190,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// A running checkpoint may still reach these pages, but does not read those that are fully written. Without this method, the first change to
     /// each page after a checkpoint would occupy an extra frame until the next checkpoint ends.
     /// </remarks>
-    public void Unload(List<uint> pages)
+    public void EvictUnreachablePages(List<uint> pages)
     {
         lock (_lock)
         {

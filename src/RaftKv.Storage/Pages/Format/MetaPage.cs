@@ -9,40 +9,40 @@ namespace RaftKv.Storage.Pages;
 internal sealed class MetaPage
 {
     /// <summary>Distance between the two metas, so that no sector holds both.</summary>
-    public const int SlotBytes = 4096;
+    public const int MetaPageStrideBytes = 4096;
 
     /// <summary>Bytes written; one sector.</summary>
     public const int SizeBytes = 512;
 
     /// <summary>The number of trees that belong to the layer above.</summary>
-    public const int TreeCount = 8;
+    public const int UserTreeCount = 8;
 
     /// <summary>The index of the tree that holds the fragments of the other trees' values.</summary>
-    public const int FragmentTreeId = TreeCount;
+    public const int FragmentTreeId = UserTreeCount;
 
-    public const int RootCount = TreeCount + 1;
+    public const int RootCount = UserTreeCount + 1;
     public const int MetaFieldCount = 16;
-    public const int VersionMax = PackedValuesVersion;
-    public const int VersionMin = 1;
+    public const int FormatVersionMax = PackedValuesFormatVersion;
+    public const int FormatVersionMin = 1;
 
     /// <summary>The first format version with fragments and compressed values.</summary>
-    public const int PackedValuesVersion = 5;
+    public const int PackedValuesFormatVersion = 5;
 
     /// <summary>The default format version, which every release can read.</summary>
-    private const int DefaultVersion = 2;
+    private const int DefaultFormatVersion = 2;
 
-    /// <summary>The mark that is 1 while values from before <see cref="PackedValuesVersion"/> remain to be converted.</summary>
-    public const int HasUnpackedValuesField = MetaFieldCount - 4;
+    /// <summary>The mark that is 1 while values from before <see cref="PackedValuesFormatVersion"/> remain to be converted.</summary>
+    public const int HasUnpackedValuesFieldIndex = MetaFieldCount - 4;
 
     /// <summary>The index of the mark in which the layer above requests a later format version. The mark is 0 if none is needed.</summary>
-    public const int FormatVersionField = MetaFieldCount - 2;
+    public const int FormatVersionFieldIndex = MetaFieldCount - 2;
 
     /// <summary>The mark that counts the pages of overflow runs. Marks without a name here belong to the layer above.</summary>
-    public const int OverflowPagesField = MetaFieldCount - 1;
+    public const int OverflowPageCountFieldIndex = MetaFieldCount - 1;
 
     private const ulong Magic = 0x31_52_54_53_56_4B_46_52;   // "RFKVSTR1" read as little endian
     private const int TreesOffset = 64;
-    private const int MetaFieldsOffset = TreesOffset + TreeCount * 16;
+    private const int MetaFieldsOffset = TreesOffset + UserTreeCount * 16;
     private const int FragmentTreeOffset = MetaFieldsOffset + MetaFieldCount * 8;
     private const int ChecksumOffset = SizeBytes - 4;
 
@@ -57,7 +57,7 @@ internal sealed class MetaPage
     /// <summary>Pages at or beyond this number were never used.</summary>
     public required uint PageCount { get; init; }
 
-    public required PagePointer FreeList { get; init; }
+    public required PagePointer FreeListHead { get; init; }
 
     /// <summary>Roots of the trees, with the number of entries in each.</summary>
     public required TreeRoot[] Trees { get; init; }
@@ -66,7 +66,7 @@ internal sealed class MetaPage
     public required long[] MetaFields { get; init; }
 
     /// <summary>The format version that a file with these marks has.</summary>
-    public static int FormatVersionOf(long[] metaFields) => (int)Math.Max(DefaultVersion, metaFields[FormatVersionField]);
+    public static int FormatVersionOf(long[] metaFields) => (int)Math.Max(DefaultFormatVersion, metaFields[FormatVersionFieldIndex]);
 
     public void Write(Span<byte> destination)
     {
@@ -78,14 +78,14 @@ internal sealed class MetaPage
         BinaryPrimitives.WriteInt64LittleEndian(destination[16..], CheckpointSequence);
         BinaryPrimitives.WriteInt64LittleEndian(destination[24..], TransactionId);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[32..], PageCount);
-        BinaryPrimitives.WriteUInt32LittleEndian(destination[36..], FreeList.Page);
-        BinaryPrimitives.WriteUInt32LittleEndian(destination[40..], FreeList.Checksum);
+        BinaryPrimitives.WriteUInt32LittleEndian(destination[36..], FreeListHead.PageNumber);
+        BinaryPrimitives.WriteUInt32LittleEndian(destination[40..], FreeListHead.Checksum);
         for (int i = 0; i < RootCount; i++)
         {
             Span<byte> rootBytes = destination[RootOffset(i)..];
-            BinaryPrimitives.WriteUInt32LittleEndian(rootBytes, Trees[i].Root.Page);
+            BinaryPrimitives.WriteUInt32LittleEndian(rootBytes, Trees[i].Root.PageNumber);
             BinaryPrimitives.WriteUInt32LittleEndian(rootBytes[4..], Trees[i].Root.Checksum);
-            BinaryPrimitives.WriteInt64LittleEndian(rootBytes[8..], Trees[i].Count);
+            BinaryPrimitives.WriteInt64LittleEndian(rootBytes[8..], Trees[i].EntryCount);
         }
         for (int i = 0; i < MetaFieldCount; i++)
             BinaryPrimitives.WriteInt64LittleEndian(destination[(MetaFieldsOffset + i * 8)..], MetaFields[i]);
@@ -101,10 +101,10 @@ internal sealed class MetaPage
             || BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumOffset..]) != PageChecksum.Compute(source[..ChecksumOffset]))
             return null;
         uint version = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
-        if (version is < VersionMin or > VersionMax)
+        if (version is < FormatVersionMin or > FormatVersionMax)
         {
             throw new StorageCorruptException(fileName, offset,
-                $"the file has format version {version}; this library supports versions {VersionMin} to {VersionMax}");
+                $"the file has format version {version}; this library supports versions {FormatVersionMin} to {FormatVersionMax}");
         }
         var trees = new TreeRoot[RootCount];
         for (int i = 0; i < RootCount; i++)
@@ -122,7 +122,7 @@ internal sealed class MetaPage
             CheckpointSequence = BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
             TransactionId = BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
             PageCount = BinaryPrimitives.ReadUInt32LittleEndian(source[32..]),
-            FreeList = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),
+            FreeListHead = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),
                 BinaryPrimitives.ReadUInt32LittleEndian(source[40..])),
             Trees = trees,
             MetaFields = metaFields,
@@ -135,9 +135,9 @@ internal sealed class MetaPage
     private bool IsValid()
     {
         bool isValid = PageSizeBytes is >= PageFile.PageSizeMin and <= PageFile.PageSizeMax && int.IsPow2(PageSizeBytes)
-            && CheckpointSequence > 0 && TransactionId >= 0 && FreeList.Page < PageCount;
+            && CheckpointSequence > 0 && TransactionId >= 0 && FreeListHead.PageNumber < PageCount;
         foreach (TreeRoot tree in Trees)
-            isValid = isValid && tree.Count >= 0 && tree.Root.Page < PageCount;
+            isValid = isValid && tree.EntryCount >= 0 && tree.Root.PageNumber < PageCount;
         return isValid;
     }
 }

@@ -23,13 +23,13 @@ internal readonly unsafe struct NodePage(byte* start)
     public const int SlotBytes = 8;
     public const int LeafCellHeaderBytes = 2;
     public const int BranchCellHeaderBytes = 16;
-    public const int OverflowFlag = 0x8000;
+    public const int ValueOverflowFlag = 0x8000;
     public const int LongKeyFlag = 0x8000;
 
     /// <summary>The minimum inline bytes of a long key after the prefix, so that the slot's four key bytes are all available.</summary>
     public const int LongKeySuffixBytesMin = 4;
 
-    private const long NoOverflowFlag = long.MinValue;
+    private const long SubtreeHasNoOverflowFlag = long.MinValue;
 
     public byte* Start => start;
 
@@ -39,7 +39,7 @@ internal readonly unsafe struct NodePage(byte* start)
 
     public int Level { get => start[5]; set => start[5] = (byte)value; }
 
-    public int Count { get => *(ushort*)(start + 6); set => *(ushort*)(start + 6) = (ushort)value; }
+    public int CellCount { get => *(ushort*)(start + 6); set => *(ushort*)(start + 6) = (ushort)value; }
 
     public int CellsStart { get => *(ushort*)(start + 8); set => *(ushort*)(start + 8) = (ushort)value; }
 
@@ -55,48 +55,48 @@ internal readonly unsafe struct NodePage(byte* start)
 
     public int CellHeaderBytes => IsLeaf ? LeafCellHeaderBytes : BranchCellHeaderBytes;
 
-    public ReadOnlySpan<byte> Prefix => new(start + PrefixOffset, PrefixLength);
+    public ReadOnlySpan<byte> CommonKeyPrefix => new(start + PrefixOffset, PrefixLength);
 
     /// <summary>Bytes between the slots and the cells.</summary>
-    public int GapBytes => CellsStart - HeaderBytes - Count * SlotBytes;
+    public int ContiguousFreeBytes => CellsStart - HeaderBytes - CellCount * SlotBytes;
 
-    private byte* Slot(int index) => start + HeaderBytes + index * SlotBytes;
+    private byte* SlotAddress(int index) => start + HeaderBytes + index * SlotBytes;
 
-    public int CellOffset(int index) => *(ushort*)(Slot(index) + 4);
+    public int CellOffset(int index) => *(ushort*)(SlotAddress(index) + 4);
 
     /// <summary>Bytes of the key after the prefix that are in the cell.</summary>
-    public int SuffixLength(int index) => *(ushort*)(Slot(index) + 6) & ~LongKeyFlag;
+    public int InlineKeySuffixLength(int index) => *(ushort*)(SlotAddress(index) + 6) & ~LongKeyFlag;
 
     /// <summary>Whether the cell has only the beginning of its key.</summary>
-    public bool IsLongKey(int index) => (*(ushort*)(Slot(index) + 6) & LongKeyFlag) != 0;
+    public bool IsLongKey(int index) => (*(ushort*)(SlotAddress(index) + 6) & LongKeyFlag) != 0;
 
     /// <summary>Returns the overflow run that holds the rest of a long key.</summary>
-    public OverflowReference GetKeyOverflow(int index) => OverflowReference.ReadFromEnd(new ReadOnlySpan<byte>(start, KeyEnd(index)));
+    public OverflowReference GetKeyOverflow(int index) => OverflowReference.ReadFromEnd(new ReadOnlySpan<byte>(start, KeyEndOffset(index)));
 
     /// <summary>Updates the reference to a long key's overflow run.</summary>
     public void SetKeyOverflow(int index, OverflowReference overflow)
-        => overflow.Write(new Span<byte>(start + KeyEnd(index) - OverflowReference.SizeBytes, OverflowReference.SizeBytes));
+        => overflow.Write(new Span<byte>(start + KeyEndOffset(index) - OverflowReference.SizeBytes, OverflowReference.SizeBytes));
 
-    private int KeyEnd(int index) => CellOffset(index) + CellHeaderBytes + StoredKeyLength(index);
+    private int KeyEndOffset(int index) => CellOffset(index) + CellHeaderBytes + StoredKeyLength(index);
 
     // Returns the key's size in the cell, including any run reference.
     private int StoredKeyLength(int index)
     {
-        int length = *(ushort*)(Slot(index) + 6);
+        int length = *(ushort*)(SlotAddress(index) + 6);
         return length < LongKeyFlag ? length : (length & ~LongKeyFlag) + OverflowReference.SizeBytes;
     }
 
     /// <summary>Returns the inline part of the key after the prefix.</summary>
-    public ReadOnlySpan<byte> Suffix(int index) => new(start + CellOffset(index) + CellHeaderBytes, SuffixLength(index));
+    public ReadOnlySpan<byte> InlineKeySuffix(int index) => new(start + CellOffset(index) + CellHeaderBytes, InlineKeySuffixLength(index));
 
-    public int KeyLength(int index) => PrefixLength + SuffixLength(index) + (IsLongKey(index) ? (int)GetKeyOverflow(index).Length : 0);
+    public int KeyLength(int index) => PrefixLength + InlineKeySuffixLength(index) + (IsLongKey(index) ? (int)GetKeyOverflow(index).Length : 0);
 
     /// <summary>Copies a key, reading the rest of a long one from the file.</summary>
     public int CopyKey(int index, PageFile file, Span<byte> destination)
     {
-        Prefix.CopyTo(destination);
-        Suffix(index).CopyTo(destination[PrefixLength..]);
-        int length = PrefixLength + SuffixLength(index);
+        CommonKeyPrefix.CopyTo(destination);
+        InlineKeySuffix(index).CopyTo(destination[PrefixLength..]);
+        int length = PrefixLength + InlineKeySuffixLength(index);
         return IsLongKey(index) ? length + file.ReadOverflow(GetKeyOverflow(index), destination[length..]) : length;
     }
 
@@ -114,15 +114,15 @@ internal readonly unsafe struct NodePage(byte* start)
     {
         int cellOffset = CellOffset(index);
         return new ReadOnlySpan<byte>(
-            start + cellOffset + LeafCellHeaderBytes + StoredKeyLength(index), *(ushort*)(start + cellOffset) & ~OverflowFlag);
+            start + cellOffset + LeafCellHeaderBytes + StoredKeyLength(index), *(ushort*)(start + cellOffset) & ~ValueOverflowFlag);
     }
 
     /// <summary>Returns the reference to a leaf cell's value. For an inline value, it is a reference to an empty run.</summary>
-    public ValueReference GetValueReference(int index) =>
-        (ValueLengthAndFlag(index) & OverflowFlag) != 0 ? ValueReference.ReadFromEnd(Value(index)) : default;
+    public OutOfCellValueReference GetValueReference(int index) =>
+        (ValueLengthAndFlag(index) & ValueOverflowFlag) != 0 ? OutOfCellValueReference.ReadFromEnd(Value(index)) : default;
 
     /// <summary>Updates the reference to a value that is outside its cell.</summary>
-    public void SetValueReference(int index, ValueReference value)
+    public void SetValueReference(int index, OutOfCellValueReference value)
     {
         int cellEnd = CellOffset(index) + CellLength(index);
         value.Write(new Span<byte>(start + cellEnd - OverflowReference.SizeBytes, OverflowReference.SizeBytes));
@@ -137,30 +137,30 @@ internal readonly unsafe struct NodePage(byte* start)
     public void SetChild(int index, PagePointer child)
     {
         uint* cell = (uint*)(start + CellOffset(index));
-        cell[0] = child.Page;
+        cell[0] = child.PageNumber;
         cell[1] = child.Checksum;
     }
 
     /// <summary>Whether a cell's own key or value uses an overflow run.</summary>
-    public bool HasOverflow(int index) => IsLongKey(index) || (IsLeaf && (ValueLengthAndFlag(index) & OverflowFlag) != 0);
+    public bool CellHasOverflow(int index) => IsLongKey(index) || (IsLeaf && (ValueLengthAndFlag(index) & ValueOverflowFlag) != 0);
 
     private ref long SubtreeSummary(int index) => ref *(long*)(start + CellOffset(index) + 8);
 
     /// <summary>Entries in the leaves below a child.</summary>
-    public long SubtreeEntryCount(int index) => SubtreeSummary(index) & ~NoOverflowFlag;
+    public long SubtreeEntryCount(int index) => SubtreeSummary(index) & ~SubtreeHasNoOverflowFlag;
 
     /// <summary>Whether a child's subtree is known to have no overflow runs.</summary>
-    public bool HasNoOverflow(int index) => (SubtreeSummary(index) & NoOverflowFlag) != 0;
+    public bool SubtreeHasNoOverflow(int index) => (SubtreeSummary(index) & SubtreeHasNoOverflowFlag) != 0;
 
-    public void SetSubtreeEntryCount(int index, long count) => SubtreeSummary(index) = (SubtreeSummary(index) & NoOverflowFlag) | count;
+    public void SetSubtreeEntryCount(int index, long count) => SubtreeSummary(index) = (SubtreeSummary(index) & SubtreeHasNoOverflowFlag) | count;
 
     /// <summary>Records that a child's subtree has an overflow run.</summary>
-    public void SetHasOverflow(int index) => SubtreeSummary(index) &= ~NoOverflowFlag;
+    public void MarkSubtreeHasOverflow(int index) => SubtreeSummary(index) &= ~SubtreeHasNoOverflowFlag;
 
     public void SetSubtreeSummary(int index, long summary) => SubtreeSummary(index) = summary;
 
     /// <summary>Entries in the leaves below this page, or in it when it is a leaf.</summary>
-    public long EntryCount() => ComputeSubtreeSummary() & ~NoOverflowFlag;
+    public long CountLeafEntries() => ComputeSubtreeSummary() & ~SubtreeHasNoOverflowFlag;
 
     /// <summary>Computes the summary that this page's parent stores: the subtree's entry count, and whether it is free of overflow runs.</summary>
     public long ComputeSubtreeSummary()
@@ -168,11 +168,11 @@ internal readonly unsafe struct NodePage(byte* start)
         if (IsLeaf)
             return SummarizeLeaf();
         long count = 0;
-        long noOverflowFlag = NoOverflowFlag;
-        for (int i = 0; i < Count; i++)
+        long noOverflowFlag = SubtreeHasNoOverflowFlag;
+        for (int i = 0; i < CellCount; i++)
         {
             count += SubtreeEntryCount(i);
-            if (IsLongKey(i) || !HasNoOverflow(i))
+            if (IsLongKey(i) || !SubtreeHasNoOverflow(i))
                 noOverflowFlag = 0;
         }
         return count | noOverflowFlag;
@@ -180,20 +180,20 @@ internal readonly unsafe struct NodePage(byte* start)
 
     private long SummarizeLeaf()
     {
-        int count = Count;
+        int count = CellCount;
         int flags = 0;
         for (int i = 0; i < count; i++)
-            flags |= (*(ushort*)(Slot(i) + 6) & LongKeyFlag) | (ValueLengthAndFlag(i) & OverflowFlag);
-        return flags == 0 ? (uint)count | NoOverflowFlag : count;
+            flags |= (*(ushort*)(SlotAddress(i) + 6) & LongKeyFlag) | (ValueLengthAndFlag(i) & ValueOverflowFlag);
+        return flags == 0 ? (uint)count | SubtreeHasNoOverflowFlag : count;
     }
 
     public int CellLength(int index)
         => IsLeaf
-            ? LeafCellHeaderBytes + StoredKeyLength(index) + (ValueLengthAndFlag(index) & ~OverflowFlag)
+            ? LeafCellHeaderBytes + StoredKeyLength(index) + (ValueLengthAndFlag(index) & ~ValueOverflowFlag)
             : BranchCellHeaderBytes + StoredKeyLength(index);
 
     /// <summary>The bytes in use, excluding those of removed cells.</summary>
-    public int UsedBytes(int pageSizeBytes) => HeaderBytes + Count * SlotBytes + (pageSizeBytes - CellsStart - FragmentedBytes);
+    public int UsedBytes(int pageSizeBytes) => HeaderBytes + CellCount * SlotBytes + (pageSizeBytes - CellsStart - FragmentedBytes);
 
     /// <summary>The first slot whose key is not below <paramref name="key"/>; in a branch never slot 0.</summary>
     /// <param name="key">The key.</param>
@@ -202,7 +202,7 @@ internal readonly unsafe struct NodePage(byte* start)
     public int LowerBound(ReadOnlySpan<byte> key, PageFile file, out bool isExactMatch)
     {
         int low = IsLeaf ? 0 : 1;
-        int high = Count;
+        int high = CellCount;
         isExactMatch = false;
         int prefixLength = PrefixLength;
         if (prefixLength > 0)
@@ -235,7 +235,7 @@ internal readonly unsafe struct NodePage(byte* start)
     }
 
     /// <summary>The child whose range holds <paramref name="key"/>.</summary>
-    public int FindChild(ReadOnlySpan<byte> key, PageFile file)
+    public int FindChildIndex(ReadOnlySpan<byte> key, PageFile file)
     {
         int index = LowerBound(key, file, out bool isExactMatch);
         return isExactMatch ? index : index - 1;
@@ -250,11 +250,11 @@ internal readonly unsafe struct NodePage(byte* start)
 
     // Compares a stored key with the search key, both without the prefix.
     private int CompareSuffix(int index, ReadOnlySpan<byte> key, PageFile file)
-        => IsLongKey(index) ? CompareLongKey(index, key, file) : Suffix(index).SequenceCompareTo(key);
+        => IsLongKey(index) ? CompareLongKey(index, key, file) : InlineKeySuffix(index).SequenceCompareTo(key);
 
     private int CompareLongKey(int index, ReadOnlySpan<byte> key, PageFile file)
     {
-        ReadOnlySpan<byte> suffix = Suffix(index);
+        ReadOnlySpan<byte> suffix = InlineKeySuffix(index);
         int comparedLength = Math.Min(suffix.Length, key.Length);
         int comparison = suffix[..comparedLength].SequenceCompareTo(key[..comparedLength]);
         if (comparison != 0 || key.Length <= suffix.Length)
@@ -303,10 +303,10 @@ internal readonly unsafe struct NodePage(byte* start)
     public void Clear(uint pageNumber, PageKind kind, int level, long transactionId, int pageSizeBytes)
     {
         Initialize(pageNumber, kind, level, transactionId, pageSizeBytes);
-        ClearGap();
+        ZeroFreeSpace();
     }
 
-    /// <summary>Initializes an empty page without clearing its free space; see <see cref="ClearGap"/>.</summary>
+    /// <summary>Initializes an empty page without clearing its free space; see <see cref="ZeroFreeSpace"/>.</summary>
     public void Initialize(uint pageNumber, PageKind kind, int level, long transactionId, int pageSizeBytes)
     {
         new Span<byte>(start, HeaderBytes).Clear();
@@ -319,17 +319,19 @@ internal readonly unsafe struct NodePage(byte* start)
     }
 
     /// <summary>Zeroes the free space between the slots and the cells.</summary>
-    public void ClearGap() => new Span<byte>(start + HeaderBytes + Count * SlotBytes, GapBytes).Clear();
+    public void ZeroFreeSpace() => new Span<byte>(start + HeaderBytes + CellCount * SlotBytes, ContiguousFreeBytes).Clear();
 
-    /// <summary>Inserts a slot and allocates its cell. The caller must check <see cref="GapBytes"/> first, and fill the cell afterwards.</summary>
+    /// <summary>
+    /// Inserts a slot and allocates its cell. The caller must check <see cref="ContiguousFreeBytes"/> first, and fill the cell afterwards.
+    /// </summary>
     public byte* Insert(int index, ReadOnlySpan<byte> suffix, bool isLongKey, int cellLength)
     {
         int cellOffset = CellsStart - cellLength;
-        Invariant.Check(GapBytes >= cellLength + SlotBytes);
-        byte* slot = Slot(index);
-        Buffer.MemoryCopy(slot, slot + SlotBytes, (long)(Count - index) * SlotBytes, (long)(Count - index) * SlotBytes);
+        Invariant.Check(ContiguousFreeBytes >= cellLength + SlotBytes);
+        byte* slot = SlotAddress(index);
+        Buffer.MemoryCopy(slot, slot + SlotBytes, (long)(CellCount - index) * SlotBytes, (long)(CellCount - index) * SlotBytes);
         CellsStart = cellOffset;
-        Count++;
+        CellCount++;
         SetSlot(index, suffix, isLongKey, cellOffset);
         return start + cellOffset;
     }
@@ -337,7 +339,7 @@ internal readonly unsafe struct NodePage(byte* start)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void SetSlot(int index, ReadOnlySpan<byte> suffix, bool isLongKey, int cellOffset)
     {
-        byte* slot = Slot(index);
+        byte* slot = SlotAddress(index);
         *(uint*)slot = SortPrefix(suffix);
         *(ushort*)(slot + 4) = (ushort)cellOffset;
         *(ushort*)(slot + 6) = (ushort)(suffix.Length | (isLongKey ? LongKeyFlag : 0));
@@ -347,11 +349,11 @@ internal readonly unsafe struct NodePage(byte* start)
     public void Remove(int index)
     {
         FragmentedBytes += CellLength(index);
-        byte* slot = Slot(index);
-        long bytesAfter = (long)(Count - index - 1) * SlotBytes;
+        byte* slot = SlotAddress(index);
+        long bytesAfter = (long)(CellCount - index - 1) * SlotBytes;
         Buffer.MemoryCopy(slot + SlotBytes, slot, bytesAfter, bytesAfter);
-        Count--;
-        if (!IsLeaf && index == 0 && Count > 0)
+        CellCount--;
+        if (!IsLeaf && index == 0 && CellCount > 0)
         {
             FragmentedBytes += StoredKeyLength(0);
             SetSlot(0, default, false, CellOffset(0));
@@ -365,17 +367,18 @@ internal readonly unsafe struct NodePage(byte* start)
             return $"page {pageNumber} has the page number {PageNumber} in its header";
         if (Kind is not (PageKind.Leaf or PageKind.Branch) || IsLeaf != (Level == 0))
             return $"page {pageNumber} is not a tree node";
-        int slotsEnd = HeaderBytes + Count * SlotBytes;
-        if (Count == 0 || slotsEnd > CellsStart || CellsStart > pageSizeBytes || PrefixOffset + PrefixLength > pageSizeBytes)
+        int slotsEnd = HeaderBytes + CellCount * SlotBytes;
+        if (CellCount == 0 || slotsEnd > CellsStart || CellsStart > pageSizeBytes || PrefixOffset + PrefixLength > pageSizeBytes)
             return $"page {pageNumber} has an inconsistent header";
-        for (int i = 0; i < Count; i++)
+        for (int i = 0; i < CellCount; i++)
         {
             int cellOffset = CellOffset(i);
             if (cellOffset < slotsEnd || cellOffset + CellHeaderBytes > pageSizeBytes || cellOffset + CellLength(i) > pageSizeBytes)
                 return $"page {pageNumber} has an out-of-bounds cell at slot {i}";
-            if (IsLongKey(i) && (SuffixLength(i) < LongKeySuffixBytesMin || GetKeyOverflow(i).Length is < 1 or > OverflowReference.KeyBytesMax))
+            if (IsLongKey(i)
+                && (InlineKeySuffixLength(i) < LongKeySuffixBytesMin || GetKeyOverflow(i).Length is < 1 or > OverflowReference.KeyBytesMax))
                 return $"page {pageNumber} has a long key at slot {i} with an invalid length";
-            if (IsLeaf && (ValueLengthAndFlag(i) & OverflowFlag) != 0
+            if (IsLeaf && (ValueLengthAndFlag(i) & ValueOverflowFlag) != 0
                 && (Value(i).Length < OverflowReference.SizeBytes || !GetValueReference(i).IsValid(pageSizeBytes)))
                 return $"page {pageNumber} has an invalid reference to a value at slot {i}";
         }

@@ -13,22 +13,22 @@ internal sealed class OverflowBatchReader(PageFile file)
 
     private readonly List<(OverflowReference Run, Memory<byte> Destination)> _queuedReads = [];
 
-    /// <summary>Queues a run. It is read and verified no later than <see cref="Finish"/>.</summary>
-    public void Add(OverflowReference overflow, Memory<byte> destination)
+    /// <summary>Queues a run. It is read and verified no later than <see cref="ReadQueued"/>.</summary>
+    public void QueueRead(OverflowReference overflow, Memory<byte> destination)
     {
         if (_queuedReads is [.., var (lastOverflow, _)]
-            && (overflow.Page != lastOverflow.Page + lastOverflow.PageCount(file.PageSizeBytes)
+            && (overflow.FirstPageNumber != lastOverflow.FirstPageNumber + lastOverflow.PageCount(file.PageSizeBytes)
                 || Math.Max(overflow.Length, lastOverflow.Length) > BatchedValueBytesMax
                 || BufferOffsetOf(overflow) + overflow.Length > ReadBytesMax))
         {
-            Finish();
+            ReadQueued();
         }
         _queuedReads.Add((overflow, destination));
     }
 
     /// <summary>Reads the queued runs.</summary>
     /// <exception cref="StorageCorruptException">As with <see cref="PageFile.Read"/>.</exception>
-    public void Finish()
+    public void ReadQueued()
     {
         if (_queuedReads is [var (overflow, destination)])
             file.ReadOverflow(overflow, destination.Span);
@@ -43,11 +43,12 @@ internal sealed class OverflowBatchReader(PageFile file)
         byte[] bytes = ArrayPool<byte>.Shared.Rent(ReadBytesMax);
         try
         {
-            file.ReadUnchecked(file.OffsetOf(_queuedReads[0].Run.Page), bytes.AsSpan(0, BufferOffsetOf(lastOverflow) + (int)lastOverflow.Length));
+            file.ReadUnchecked(
+                file.OffsetOf(_queuedReads[0].Run.FirstPageNumber), bytes.AsSpan(0, BufferOffsetOf(lastOverflow) + (int)lastOverflow.Length));
             foreach ((OverflowReference overflow, Memory<byte> destination) in _queuedReads)
             {
                 ReadOnlySpan<byte> value = bytes.AsSpan(BufferOffsetOf(overflow), (int)overflow.Length);
-                file.VerifyChecksum(overflow.Page, overflow.Checksum, value);
+                file.VerifyChecksum(overflow.FirstPageNumber, overflow.Checksum, value);
                 value.CopyTo(destination.Span);
             }
         }
@@ -57,5 +58,5 @@ internal sealed class OverflowBatchReader(PageFile file)
         }
     }
 
-    private int BufferOffsetOf(OverflowReference overflow) => (int)file.OffsetOf(overflow.Page - _queuedReads[0].Run.Page);
+    private int BufferOffsetOf(OverflowReference overflow) => (int)file.OffsetOf(overflow.FirstPageNumber - _queuedReads[0].Run.FirstPageNumber);
 }

@@ -3,10 +3,10 @@ using System.Buffers.Binary;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>A reference to an overflow run: consecutive pages without headers that hold a large value or key, under one checksum.</summary>
-/// <param name="Page">The first page.</param>
+/// <param name="FirstPageNumber">The first page.</param>
 /// <param name="Checksum">CRC-32C of the value's bytes.</param>
 /// <param name="Length">Length of the value in bytes.</param>
-internal readonly record struct OverflowReference(uint Page, uint Checksum, long Length)
+internal readonly record struct OverflowReference(uint FirstPageNumber, uint Checksum, long Length)
 {
     /// <summary>The size of a reference, which is stored at the end of the cell's value.</summary>
     public const int SizeBytes = 16;
@@ -18,7 +18,7 @@ internal readonly record struct OverflowReference(uint Page, uint Checksum, long
 
     public void Write(Span<byte> destination)
     {
-        BinaryPrimitives.WriteUInt32LittleEndian(destination, Page);
+        BinaryPrimitives.WriteUInt32LittleEndian(destination, FirstPageNumber);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[4..], Checksum);
         BinaryPrimitives.WriteInt64LittleEndian(destination[8..], Length);
     }

@@ -6,13 +6,13 @@ namespace RaftKv.Storage.Pages;
 internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : IDisposable
 {
     /// <summary>The number of bytes at the start of the file that hold the two meta pages.</summary>
-    public const int MetaAreaBytes = 2 * MetaPage.SlotBytes;
+    public const int MetaAreaBytes = 2 * MetaPage.MetaPageStrideBytes;
 
     public const int PageSizeMin = 1024;
     public const int PageSizeMax = 32768;
 
     // The largest value that is copied for padding. Up to this size, the copy is cheaper than a second system call.
-    private const int PaddedBytesMax = 64 << 10;
+    private const int CopyForPaddingBytesMax = 64 << 10;
 
     private readonly Lock _writeLock = new();
 
@@ -31,7 +31,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public string Name => file.Name;
 
     /// <summary>The first page after the two meta pages.</summary>
-    public uint FirstPage => (uint)((MetaAreaBytes + pageSizeBytes - 1) / pageSizeBytes);
+    public uint FirstDataPageNumber => (uint)((MetaAreaBytes + pageSizeBytes - 1) / pageSizeBytes);
 
     public long OffsetOf(uint page) => (long)page * pageSizeBytes;
 
@@ -73,12 +73,12 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <summary>Reads a run and checks it; returns its length.</summary>
     public int ReadOverflow(OverflowReference overflow, Span<byte> destination)
     {
-        Read(overflow.Page, overflow.Checksum, destination[..(int)overflow.Length]);
+        Read(overflow.FirstPageNumber, overflow.Checksum, destination[..(int)overflow.Length]);
         return (int)overflow.Length;
     }
 
     /// <summary>Reads bytes without verifying them. Bytes past the end of the file read as zero.</summary>
-    public void ReadOrZero(long offset, Span<byte> destination)
+    public void ReadUncheckedZeroPadded(long offset, Span<byte> destination)
     {
         lock (_truncateLock)
         {
@@ -102,7 +102,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public void WriteOverflow(uint page, ReadOnlySpan<byte> value)
     {
         int fullPageBytes = value.Length / pageSizeBytes * pageSizeBytes;
-        int directBytes = fullPageBytes == value.Length || fullPageBytes >= PaddedBytesMax ? fullPageBytes : 0;
+        int directBytes = fullPageBytes == value.Length || fullPageBytes >= CopyForPaddingBytesMax ? fullPageBytes : 0;
         lock (_writeLock)
         {
             if (directBytes > 0)
@@ -110,7 +110,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
             if (directBytes == value.Length)
                 return;
             int length = fullPageBytes - directBytes + pageSizeBytes;
-            Span<byte> paddedBytes = ScratchBuffer.Reserve(ref _paddingBuffer, length).AsSpan(0, length);
+            Span<byte> paddedBytes = ScratchBuffer.EnsureCapacity(ref _paddingBuffer, length).AsSpan(0, length);
             value[directBytes..].CopyTo(paddedBytes);
             paddedBytes[(value.Length - directBytes)..].Clear();
             file.Write(OffsetOf(page) + directBytes, paddedBytes);
@@ -118,7 +118,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     }
 
     /// <summary>The file's length in whole pages.</summary>
-    public long AllocatedPages => file.Length / pageSizeBytes;
+    public long LengthInPages => file.Length / pageSizeBytes;
 
     /// <summary>Extends the file to at least a number of pages, and reserves the space if the platform supports it.</summary>
     /// <exception cref="StorageFullException">There is no space. The file is unchanged.</exception>
@@ -133,7 +133,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     /// <summary>Truncates the file toward a number of pages, by at most a number of bytes.</summary>
     /// <returns>Whether the file is still longer than the target.</returns>
-    public bool TruncateToward(uint pageCount, long bytesMax)
+    public bool TruncateIncrementally(uint pageCount, long bytesMax)
     {
         lock (_truncateLock)
         lock (_writeLock)

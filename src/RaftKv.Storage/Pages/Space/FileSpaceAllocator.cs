@@ -12,7 +12,7 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
 {
     private const int GrowthDivisor = 16;
     private const long ReservePagesMin = 32;    // enough for a few root-to-leaf paths
-    private const long GrowthBytesMax = 16 << 20;
+    private const long GrowthStepBytesMax = 16 << 20;
     private const long HeadroomBytesMax = 32 << 20;
 
     private readonly long _reservePagesMax = (reserveBytes + file.PageSizeBytes - 1) / file.PageSizeBytes;
@@ -23,9 +23,9 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
     private long _pageCountAtLastCheck;
 
     /// <summary>The number of pages that the file may be truncated to.</summary>
-    public uint PagesToKeep => _reservePagesMax == 0
+    public uint TruncationPageCountMin => _reservePagesMax == 0
         ? freeList.PageCount
-        : (uint)(freeList.PageCount + Math.Max(0, ReservePages + (_keepsHeadroom ? HeadroomPages : 0) + GrowthPages - freeList.FreeCount));
+        : (uint)(freeList.PageCount + Math.Max(0, ReservePages + (_keepsHeadroom ? HeadroomPages : 0) + GrowthStepPages - freeList.FreeCount));
 
     /// <summary>Whether the last attempt to grow the file found the disk full.</summary>
     public bool IsDiskFull { get; private set; }
@@ -38,13 +38,13 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
 
     private long HeadroomPages => Math.Min(HeadroomBytesMax / file.PageSizeBytes, ReservePagesMin + freeList.PageCount / 2);
 
-    private long AvailablePages => AvailablePagesIn(file.AllocatedPages);
+    private long AvailablePages => AvailablePagesIn(file.LengthInPages);
 
-    private long GrowthPages => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthBytesMax / file.PageSizeBytes);
+    private long GrowthStepPages => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthStepBytesMax / file.PageSizeBytes);
 
     /// <summary>The page count that the file should grow to, once half of the preallocated space is used. Otherwise 0.</summary>
-    public uint GrowthTargetPageCount => _reservePagesMax > 0 && AvailablePages < ReservePages + GrowthPages / 2
-        ? (uint)(file.AllocatedPages + ReservePages + GrowthPages - AvailablePages)
+    public uint GrowthTargetPageCount => _reservePagesMax > 0 && AvailablePages < ReservePages + GrowthStepPages / 2
+        ? (uint)(file.LengthInPages + ReservePages + GrowthStepPages - AvailablePages)
         : 0;
 
     /// <summary>Ensures that there is space to allocate and write a number of pages.</summary>
@@ -56,7 +56,7 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
         long missingPages = _reservePagesMax == 0 ? 0 : pageCount + ReservePages - AvailablePages;
         if (missingPages <= 0)
             return;
-        if (TryGrow(file.AllocatedPages + missingPages + GrowthPages) || TryGrow(file.AllocatedPages + missingPages))
+        if (TryGrow(file.LengthInPages + missingPages + GrowthStepPages) || TryGrow(file.LengthInPages + missingPages))
             return;
         if (!fromReserve || pageCount > AvailablePages)
         {
@@ -67,19 +67,19 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
 
     /// <summary>Preallocates space, in addition to the reserve, for changes that were accepted but not applied yet.</summary>
     /// <returns>Whether the space is available.</returns>
-    public bool KeepHeadroom()
+    public bool TryPreallocateHeadroom()
     {
         _keepsHeadroom = true;
-        long missingPages = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - AvailablePagesIn(_pageCountAtLastCheck = file.AllocatedPages);
+        long missingPages = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - AvailablePagesIn(_pageCountAtLastCheck = file.LengthInPages);
         if (missingPages <= 0)
             return true;
-        bool hasGrown = TryGrow(file.AllocatedPages + missingPages + GrowthPages) || TryGrow(file.AllocatedPages + missingPages);
-        _pageCountAtLastCheck = file.AllocatedPages;
+        bool hasGrown = TryGrow(file.LengthInPages + missingPages + GrowthStepPages) || TryGrow(file.LengthInPages + missingPages);
+        _pageCountAtLastCheck = file.LengthInPages;
         return hasGrown;
     }
 
     /// <summary>Estimates the fraction of the headroom that would remain after a write. Any thread may call it.</summary>
-    public double HeadroomLeftAfter(long bytes) =>
+    public double HeadroomFractionAfterWrite(long bytes) =>
         _reservePagesMax == 0 ? 1 : (AvailablePagesIn(_pageCountAtLastCheck) - ReservePages - (bytes / file.PageSizeBytes)) / (double)HeadroomPages;
 
     /// <summary>Allocates consecutive pages, and ensures that the file has space for them.</summary>
@@ -88,12 +88,12 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
     {
         EnsureSpace(length, fromReserve);
         uint firstPage = freeList.TakeContiguous(length);
-        if (_reservePagesMax == 0 || firstPage + length <= file.AllocatedPages || TryGrow(firstPage + length))
+        if (_reservePagesMax == 0 || firstPage + length <= file.LengthInPages || TryGrow(firstPage + length))
             return firstPage;
         for (uint page = firstPage; page < firstPage + length; page++)
-            freeList.Return(page);
+            freeList.ReturnUnpublishedPage(page);
         // Every free page must have space in the file.
-        freeList.TrimTail();
+        freeList.TrimTrailingFreePages();
         throw new StorageFullException($"{file.Name}: the device has no room for {length} consecutive pages.");
     }
 

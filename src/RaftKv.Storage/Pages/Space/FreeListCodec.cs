@@ -18,11 +18,11 @@ internal static class FreeListCodec
         var bytes = new List<byte>();
         uint page = 0;
         if (freePages[page])
-            AppendNumber(bytes, 0);
+            AppendVarint(bytes, 0);
         while (page < freePages.PageCount)
         {
             uint endPage = freePages.NextDifferentBit(page);
-            AppendNumber(bytes, endPage - page);
+            AppendVarint(bytes, endPage - page);
             page = endPage;
         }
         return bytes.ToArray();
@@ -36,7 +36,7 @@ internal static class FreeListCodec
         bool isFree = false;
         while (!bytes.IsEmpty)
         {
-            if (!TryTakeNumber(ref bytes, out uint length) || length > pageCount - page)
+            if (!TryReadVarint(ref bytes, out uint length) || length > pageCount - page)
                 return null;
             for (uint endPage = page + length; page < endPage; page++)
             {
@@ -52,11 +52,11 @@ internal static class FreeListCodec
     /// <exception cref="StorageCorruptException">The list is damaged.</exception>
     public static PageBitmap Read(PageFile file, MetaPage meta, List<uint> pages)
     {
-        if (meta.FreeList.IsNone)
+        if (meta.FreeListHead.IsNone)
             return new PageBitmap(meta.PageCount);
-        byte[] encodedList = ReadChain(file, meta.FreeList, meta.PageCount, pages);
+        byte[] encodedList = ReadChain(file, meta.FreeListHead, meta.PageCount, pages);
         return TryDecode(encodedList, meta.PageCount)
-            ?? throw file.ReportCorruption(meta.FreeList.Page, "the free list is inconsistent with the file");
+            ?? throw file.ReportCorruption(meta.FreeListHead.PageNumber, "the free list is inconsistent with the file");
     }
 
     /// <summary>Writes the chain into <paramref name="pages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
@@ -73,7 +73,7 @@ internal static class FreeListCodec
             page.AsSpan().Clear();
             BinaryPrimitives.WriteUInt32LittleEndian(page, pages[i]);
             page[4] = Kind;
-            BinaryPrimitives.WriteUInt32LittleEndian(page.AsSpan(8), next.Page);
+            BinaryPrimitives.WriteUInt32LittleEndian(page.AsSpan(8), next.PageNumber);
             BinaryPrimitives.WriteUInt32LittleEndian(page.AsSpan(12), next.Checksum);
             BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(16), pagePayload.Length);
             pagePayload.CopyTo(page.AsSpan(HeaderBytes));
@@ -94,28 +94,28 @@ internal static class FreeListCodec
         var page = new byte[file.PageSizeBytes];
         while (!head.IsNone)
         {
-            if (head.Page >= pageCount || pages.Count >= pageCount)
-                throw file.ReportCorruption(head.Page, "the free list points outside the file");
-            file.Read(head.Page, head.Checksum, page);
+            if (head.PageNumber >= pageCount || pages.Count >= pageCount)
+                throw file.ReportCorruption(head.PageNumber, "the free list points outside the file");
+            file.Read(head.PageNumber, head.Checksum, page);
             int length = BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(16));
-            if (page[4] != Kind || BinaryPrimitives.ReadUInt32LittleEndian(page) != head.Page
+            if (page[4] != Kind || BinaryPrimitives.ReadUInt32LittleEndian(page) != head.PageNumber
                 || length < 0 || length > page.Length - HeaderBytes)
-                throw file.ReportCorruption(head.Page, $"page {head.Page} is not a free list page");
+                throw file.ReportCorruption(head.PageNumber, $"page {head.PageNumber} is not a free list page");
             payload.AddRange(page.AsSpan(HeaderBytes, length));
-            pages.Add(head.Page);
+            pages.Add(head.PageNumber);
             head = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(page.AsSpan(8)),
                 BinaryPrimitives.ReadUInt32LittleEndian(page.AsSpan(12)));
         }
         return payload.ToArray();
     }
 
-    private static void AppendNumber(List<byte> bytes, uint number)
+    private static void AppendVarint(List<byte> bytes, uint number)
     {
         Span<byte> encoded = stackalloc byte[Varints.BytesMax];
         bytes.AddRange(encoded[..Varints.Write(encoded, number)]);
     }
 
-    private static bool TryTakeNumber(ref ReadOnlySpan<byte> bytes, out uint number)
+    private static bool TryReadVarint(ref ReadOnlySpan<byte> bytes, out uint number)
     {
         number = 0;
         for (int i = 0; i < bytes.Length && i < 5; i++)

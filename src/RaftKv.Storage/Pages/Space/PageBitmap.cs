@@ -11,7 +11,7 @@ internal sealed class PageBitmap
     private const uint SearchHintLengthMax = 64;
 
     private ulong[] _words;
-    private uint _searchStart;      // no lower page is set
+    private uint _setBitLowerBound;      // no lower page is set
     private uint[]? _searchStartByLength;                // for each run length, where the last search ended
     private uint _lowestSetSinceSearch = uint.MaxValue;    // the lowest page set since the last search
 
@@ -25,14 +25,14 @@ internal sealed class PageBitmap
     {
         _words = (ulong[])other._words.Clone();
         PageCount = other.PageCount;
-        Count = other.Count;
+        SetBitCount = other.SetBitCount;
     }
 
     /// <summary>The number of pages that the bitmap covers.</summary>
     public uint PageCount { get; private set; }
 
     /// <summary>How many bits are set.</summary>
-    public uint Count { get; private set; }
+    public uint SetBitCount { get; private set; }
 
     public bool this[uint page] => page < PageCount && (_words[page >> 6] & (1UL << (int)(page & 63))) != 0;
 
@@ -51,23 +51,23 @@ internal sealed class PageBitmap
         for (uint page = pageCount; page < PageCount; page++)
             Clear(page);
         PageCount = pageCount;
-        _searchStart = Math.Min(_searchStart, pageCount);
+        _setBitLowerBound = Math.Min(_setBitLowerBound, pageCount);
     }
 
     public void Set(uint page)
     {
         Invariant.Check(page < PageCount && !this[page]);
         _words[page >> 6] |= 1UL << (int)(page & 63);
-        _searchStart = Math.Min(_searchStart, page);
+        _setBitLowerBound = Math.Min(_setBitLowerBound, page);
         _lowestSetSinceSearch = Math.Min(_lowestSetSinceSearch, page);
-        Count++;
+        SetBitCount++;
     }
 
     public void Clear(uint page)
     {
         Invariant.Check(this[page]);
         _words[page >> 6] &= ~(1UL << (int)(page & 63));
-        Count--;
+        SetBitCount--;
     }
 
     /// <summary>Returns the first later page whose bit differs from a page's bit, or the page count if there is none.</summary>
@@ -85,16 +85,16 @@ internal sealed class PageBitmap
     /// <summary>Takes the lowest set page; 0 when none is.</summary>
     public uint TakeLowestPage()
     {
-        if (Count == 0)
+        if (SetBitCount == 0)
             return 0;
         uint wordCount = (PageCount + 63) / 64;
-        for (uint wordIndex = _searchStart >> 6; wordIndex < wordCount; wordIndex++)
+        for (uint wordIndex = _setBitLowerBound >> 6; wordIndex < wordCount; wordIndex++)
         {
             if (_words[wordIndex] == 0)
                 continue;
-            _searchStart = wordIndex * 64 + (uint)BitOperations.TrailingZeroCount(_words[wordIndex]);
-            Clear(_searchStart);
-            return _searchStart;
+            _setBitLowerBound = wordIndex * 64 + (uint)BitOperations.TrailingZeroCount(_words[wordIndex]);
+            Clear(_setBitLowerBound);
+            return _setBitLowerBound;
         }
         throw new InvariantViolationException("The page bitmap is inconsistent: its count differs from the number of bits that are set.");
     }
@@ -102,7 +102,7 @@ internal sealed class PageBitmap
     /// <summary>Clears the first run of set bits that ends below page <paramref name="beforePage"/>. Returns its first page, or 0 for none.</summary>
     public uint TakeContiguous(uint length, uint beforePage)
     {
-        if (Count < length)
+        if (SetBitCount < length)
             return 0;
         uint endPage = Math.Min(beforePage, PageCount);
         uint startPage = FindContiguous(length, endPage);

@@ -18,26 +18,26 @@ internal sealed class PageFreeList
     public const int LongReaderAgeTransactions = 64;
 
     private readonly PageBitmap _freePages;
-    private readonly Queue<FreedPages> _awaitingReaders = new();
-    private readonly Queue<FreedPages> _awaitingCheckpoint = new();
-    private readonly Queue<(FreedPages Pages, long Created)> _shortLivedPages = new();
-    private readonly Queue<(FreedPages Pages, long Created)> _shortLivedPagesInCheckpoint = new();
+    private readonly Queue<PagesFreedByTransaction> _pagesAwaitingReaders = new();
+    private readonly Queue<PagesFreedByTransaction> _pagesAwaitingCheckpoint = new();
+    private readonly Queue<(PagesFreedByTransaction Pages, long Created)> _shortLivedPages = new();
+    private readonly Queue<(PagesFreedByTransaction Pages, long Created)> _shortLivedPagesInCheckpoint = new();
     private readonly List<uint> _pagesBeingWritten = [];      // unreachable pages with a write in flight
 
     public PageFreeList(uint firstPage, PageBitmap freePages)
     {
-        FirstPage = firstPage;
+        FirstDataPageNumber = firstPage;
         _freePages = freePages;
         PageCount = freePages.PageCount;
     }
 
-    public uint FirstPage { get; }
+    public uint FirstDataPageNumber { get; }
 
     /// <summary>Pages at or beyond this number were never handed out.</summary>
     public uint PageCount { get; private set; }
 
     /// <summary>Pages that can be handed out now without growing the file.</summary>
-    public uint FreeCount => _freePages.Count;
+    public uint FreeCount => _freePages.SetBitCount;
 
     /// <summary>Pages freed but still reachable by a reader or a checkpoint.</summary>
     public long PendingFreeCount { get; private set; }
@@ -48,31 +48,31 @@ internal sealed class PageFreeList
     public uint TakePage()
     {
         uint page = _freePages.TakeLowestPage();
-        return page != 0 ? page : Extend(1);
+        return page != 0 ? page : AllocateAtEnd(1);
     }
 
     /// <summary>Allocates consecutive pages.</summary>
     public uint TakeContiguous(uint length)
     {
         uint page = length == 1 ? _freePages.TakeLowestPage() : _freePages.TakeContiguous(length, PageCount);
-        return page != 0 ? page : Extend(length);
+        return page != 0 ? page : AllocateAtEnd(length);
     }
 
     /// <summary>Allocates consecutive free pages that end before a page, or returns 0 if there are none. It never grows the file.</summary>
     public uint TakeContiguousBefore(uint length, uint beforePage) => _freePages.TakeContiguous(length, beforePage);
 
     /// <summary>Removes the free pages at the end from the page count.</summary>
-    public void TrimTail()
+    public void TrimTrailingFreePages()
     {
         uint count = PageCount;
-        while (count > FirstPage && _freePages[count - 1])
+        while (count > FirstDataPageNumber && _freePages[count - 1])
             count--;
         _freePages.Truncate(count);
         PageCount = count;
     }
 
     /// <summary>Gives back pages that were never published.</summary>
-    public void Return(uint page) => _freePages.Set(page);
+    public void ReturnUnpublishedPage(uint page) => _freePages.Set(page);
 
     /// <summary>Queues the pages that <paramref name="transactionId"/> freed. Called when it commits.</summary>
     public void AddFreedPages(long transactionId, List<uint> pages, bool inCheckpoint)
@@ -80,7 +80,7 @@ internal sealed class PageFreeList
         if (pages.Count == 0)
             return;
         PendingFreeCount += pages.Count;
-        _awaitingReaders.Enqueue(new FreedPages(transactionId, pages.ToArray(), inCheckpoint));
+        _pagesAwaitingReaders.Enqueue(new PagesFreedByTransaction(transactionId, pages.ToArray(), inCheckpoint));
     }
 
     /// <summary>Queues freed pages that are younger than all long-running readers.</summary>
@@ -94,7 +94,7 @@ internal sealed class PageFreeList
             return;
         PendingFreeCount += pages.Count;
         (inCheckpoint ? _shortLivedPagesInCheckpoint : _shortLivedPages).Enqueue(
-            (new FreedPages(transactionId, pages.ToArray(), inCheckpoint), creatingTransactionId));
+            (new PagesFreedByTransaction(transactionId, pages.ToArray(), inCheckpoint), creatingTransactionId));
     }
 
     /// <summary>Frees the short-lived pages that neither a reader nor a checkpoint can reach.</summary>
@@ -107,10 +107,10 @@ internal sealed class PageFreeList
         long current, long durableTransactionId, ReaderRegistry readers, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
     {
         // Check the checkpoint before the readers, because a backup of the last checkpoint may begin until the next checkpoint is durable.
-        while (_shortLivedPagesInCheckpoint.TryPeek(out (FreedPages Pages, long Created) oldest)
+        while (_shortLivedPagesInCheckpoint.TryPeek(out (PagesFreedByTransaction Pages, long Created) oldest)
             && oldest.Pages.TransactionId <= durableTransactionId)
             _shortLivedPages.Enqueue(_shortLivedPagesInCheckpoint.Dequeue());
-        while (_shortLivedPages.TryPeek(out (FreedPages Pages, long Created) shortLived))
+        while (_shortLivedPages.TryPeek(out (PagesFreedByTransaction Pages, long Created) shortLived))
         {
             // Subtract 1, because a store check registers its snapshot as one transaction older than its root.
             if (!readers.HasSnapshotBetween(shortLived.Created - 1, shortLived.Pages.TransactionId))
@@ -118,7 +118,7 @@ internal sealed class PageFreeList
             else if (shortLived.Pages.TransactionId > current - LongReaderAgeTransactions)
                 return;
             else
-                _awaitingReaders.Enqueue(shortLived.Pages);     // the blocking reader has become long-running too
+                _pagesAwaitingReaders.Enqueue(shortLived.Pages);     // the blocking reader has become long-running too
             _shortLivedPages.Dequeue();
         }
     }
@@ -131,18 +131,18 @@ internal sealed class PageFreeList
     /// <param name="isBeingWritten">Whether a page has a write in flight. Such a page is freed after the write.</param>
     /// <param name="evictable">Receives the pages that now wait only for a checkpoint, and can be evicted from memory.</param>
     /// <returns>Whether more pages may remain.</returns>
-    public bool Reclaim(
+    public bool ReclaimUnreachablePages(
         long oldestSnapshot, long durableTransactionId, int pagesMax, Func<uint, bool> isBeingWritten, List<uint> releasedPages, List<uint> evictable)
     {
         if (_pagesBeingWritten.Count > 0)
             ReleaseWrittenPages(isBeingWritten, releasedPages);
         int pagesLeft = pagesMax;
-        while (TryDequeue(_awaitingReaders, oldestSnapshot, ref pagesLeft, out FreedPages? freed))
+        while (TryDequeue(_pagesAwaitingReaders, oldestSnapshot, ref pagesLeft, out PagesFreedByTransaction? freed))
         {
             if (freed.IsInCheckpoint)
             {
                 evictable.AddRange(freed.Pages);
-                _awaitingCheckpoint.Enqueue(freed);
+                _pagesAwaitingCheckpoint.Enqueue(freed);
             }
             else
             {
@@ -151,7 +151,8 @@ internal sealed class PageFreeList
         }
         bool hasMore = pagesLeft <= 0;
         pagesLeft = pagesMax;
-        while (TryDequeue(_awaitingCheckpoint, Math.Min(oldestSnapshot, durableTransactionId), ref pagesLeft, out FreedPages? freed))
+        while (TryDequeue(
+            _pagesAwaitingCheckpoint, Math.Min(oldestSnapshot, durableTransactionId), ref pagesLeft, out PagesFreedByTransaction? freed))
             Release(freed, isBeingWritten, releasedPages);
         return hasMore || pagesLeft <= 0;
     }
@@ -160,24 +161,25 @@ internal sealed class PageFreeList
     public PageBitmap GetFreePagesForCheckpoint()
     {
         PageBitmap freePages = _freePages.Copy();
-        foreach (FreedPages freed in _awaitingReaders)
-            SetAll(freePages, freed);
-        foreach (FreedPages freed in _awaitingCheckpoint)
-            SetAll(freePages, freed);
-        foreach ((FreedPages freed, _) in _shortLivedPages.Concat(_shortLivedPagesInCheckpoint))
-            SetAll(freePages, freed);
+        foreach (PagesFreedByTransaction freed in _pagesAwaitingReaders)
+            MarkAllFree(freePages, freed);
+        foreach (PagesFreedByTransaction freed in _pagesAwaitingCheckpoint)
+            MarkAllFree(freePages, freed);
+        foreach ((PagesFreedByTransaction freed, _) in _shortLivedPages.Concat(_shortLivedPagesInCheckpoint))
+            MarkAllFree(freePages, freed);
         foreach (uint page in _pagesBeingWritten)
             freePages.Set(page);
         return freePages;
     }
 
-    private static void SetAll(PageBitmap freePages, FreedPages freed)
+    private static void MarkAllFree(PageBitmap freePages, PagesFreedByTransaction freed)
     {
         foreach (uint page in freed.Pages)
             freePages.Set(page);
     }
 
-    private static bool TryDequeue(Queue<FreedPages> queue, long transactionIdMax, ref int pagesLeft, [NotNullWhen(true)] out FreedPages? freed)
+    private static bool TryDequeue(
+        Queue<PagesFreedByTransaction> queue, long transactionIdMax, ref int pagesLeft, [NotNullWhen(true)] out PagesFreedByTransaction? freed)
     {
         if (pagesLeft <= 0 || !queue.TryPeek(out freed) || freed.TransactionId > transactionIdMax)
         {
@@ -188,7 +190,7 @@ internal sealed class PageFreeList
         return true;
     }
 
-    private void Release(FreedPages freed, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
+    private void Release(PagesFreedByTransaction freed, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
     {
         foreach (uint page in freed.Pages)
         {
@@ -217,7 +219,7 @@ internal sealed class PageFreeList
         releasedPages.Add(page);
     }
 
-    private uint Extend(uint length)
+    private uint AllocateAtEnd(uint length)
     {
         uint page = PageCount;
         PageCount = checked(page + length);
@@ -225,7 +227,7 @@ internal sealed class PageFreeList
         return page;
     }
 
-    private sealed class FreedPages(long transactionId, uint[] pages, bool isInCheckpoint)
+    private sealed class PagesFreedByTransaction(long transactionId, uint[] pages, bool isInCheckpoint)
     {
         public long TransactionId => transactionId;
 

@@ -16,12 +16,12 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
     private readonly PageWriteCoalescer _writeCoalescer;
-    private readonly List<uint> _pages = [];     // changed only by the writer, while no batch is in flight
+    private readonly List<uint> _batchPageNumbers = [];     // changed only by the writer, while no batch is in flight
     private Thread? _thread;
     private uint _growthTargetPageCount;
     private (uint First, uint Last)? _writeBackRange;
     private long _batchesDone;
-    private bool _hasFailed;
+    private bool _hasLastBatchFailed;
     private ExceptionDispatchInfo? _unexpectedError;     // an unexpected error, rethrown to the writer because this thread has no caller
     private bool _isClosed;
 
@@ -29,17 +29,17 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         _file = file;
         _cache = cache;
-        _writeCoalescer = new PageWriteCoalescer(file, cache.Checksums.MarkWrittenInBackground);
+        _writeCoalescer = new PageWriteCoalescer(file, cache.PendingChecksums.MarkWrittenInBackground);
     }
 
     /// <summary>The number of batches started. Writer only.</summary>
     public long BatchesStarted { get; private set; }
 
     /// <summary>Whether a batch is in flight.</summary>
-    public bool IsBusy => Volatile.Read(ref _batchesDone) < BatchesStarted;
+    public bool IsBatchInFlight => Volatile.Read(ref _batchesDone) < BatchesStarted;
 
     /// <summary>Whether a page is in the batch in flight. Writer only.</summary>
-    public bool IsWriting(uint page) => IsBusy && _pages.BinarySearch(page) >= 0;
+    public bool IsWriting(uint page) => IsBatchInFlight && _batchPageNumbers.BinarySearch(page) >= 0;
 
     /// <summary>Starts a batch. No other batch may be in flight. Writer only, between two changes.</summary>
     /// <param name="pages">Dirty pages, in order.</param>
@@ -47,13 +47,13 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     /// <param name="writeBackRange">A range of pages to start writeback for. It must be null while a checkpoint is running.</param>
     public void BeginBatch(List<uint> pages, uint growthTargetPageCount = 0, (uint First, uint Last)? writeBackRange = null)
     {
-        Invariant.Check(!IsBusy);
+        Invariant.Check(!IsBatchInFlight);
         _unexpectedError?.Throw();
         _cache.DirtyPages.MarkBeingWritten(pages);
         lock (_gate)
         {
-            _pages.Clear();
-            _pages.AddRange(pages);
+            _batchPageNumbers.Clear();
+            _batchPageNumbers.AddRange(pages);
             (_growthTargetPageCount, _writeBackRange) = (growthTargetPageCount, writeBackRange);
             BatchesStarted++;
             Monitor.PulseAll(_gate);
@@ -65,7 +65,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     }
 
     /// <summary>Whether the last batch failed.</summary>
-    public bool HasFailed => Volatile.Read(ref _hasFailed);
+    public bool HasLastBatchFailed => Volatile.Read(ref _hasLastBatchFailed);
 
     /// <summary>Waits until a batch and all earlier batches have finished.</summary>
     public void WaitForBatch(long batchNumber)
@@ -88,17 +88,17 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
                 if (_batchesDone == BatchesStarted)
                     return;
             }
-            bool isWritten = TryWrite();
+            bool isWritten = TryWriteBatch();
             lock (_gate)
             {
-                _hasFailed = !isWritten;
+                _hasLastBatchFailed = !isWritten;
                 Volatile.Write(ref _batchesDone, _batchesDone + 1);
                 Monitor.PulseAll(_gate);
             }
         }
     }
 
-    private bool TryWrite()
+    private bool TryWriteBatch()
     {
         try
         {
@@ -106,33 +106,33 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
                 _file.Grow(_growthTargetPageCount);
             if (_writeBackRange is var (first, last))
                 _file.BeginWriteBack(first, last);
-            Write();
+            WriteBatch();
             return true;
         }
         catch (Exception exception)
         {
-            _writeCoalescer.Discard();
+            _writeCoalescer.DiscardStagedPages();
             if (exception is not StorageException)
                 _unexpectedError = ExceptionDispatchInfo.Capture(exception);
             return false;
         }
         finally
         {
-            _cache.DirtyPages.RequeueUnwritten(_pages);
+            _cache.DirtyPages.RequeueUnwritten(_batchPageNumbers);
         }
     }
 
-    private void Write()
+    private void WriteBatch()
     {
-        foreach (uint page in _pages)
+        foreach (uint page in _batchPageNumbers)
         {
             NodePage copy = _writeCoalescer.Stage(page);
             Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
             // Skip the seal if the writer changed the page, because the copy may then be torn.
             if (_cache.DirtyPages.IsBeingWritten(page))
-                _cache.Checksums.FillChildChecksums(copy);
+                _cache.PendingChecksums.FillChildChecksums(copy);
         }
-        _writeCoalescer.Write();
+        _writeCoalescer.WriteStagedPages();
     }
 
     public void Dispose()

@@ -18,14 +18,14 @@ internal sealed unsafe class PageWriteCoalescer(PageFile file, Action<uint, uint
     public NodePage Stage(uint page)
     {
         if (_stagedPageCount > 0 && (page != _firstStagedPage + _stagedPageCount || (_stagedPageCount + 1) * file.PageSizeBytes > StagingBytes))
-            Write();
+            WriteStagedPages();
         if (_stagedPageCount == 0)
             _firstStagedPage = page;
         return new NodePage(_stagingBuffer + (long)_stagedPageCount++ * file.PageSizeBytes);
     }
 
     /// <summary>Writes the staged pages, and reports each page and its checksum to the callback.</summary>
-    public void Write()
+    public void WriteStagedPages()
     {
         int count = _stagedPageCount;
         _stagedPageCount = 0;
@@ -38,7 +38,7 @@ internal sealed unsafe class PageWriteCoalescer(PageFile file, Action<uint, uint
     }
 
     /// <summary>Discards the staged pages, of which the last may be incomplete.</summary>
-    public void Discard() => _stagedPageCount = 0;
+    public void DiscardStagedPages() => _stagedPageCount = 0;
 
     public void Dispose() => NativeMemory.AlignedFree(_stagingBuffer);
 }

@@ -10,5 +10,5 @@ namespace RaftKv.Storage.Trees;
 /// <param name="WrittenRanges">Ranges of pages that were already written, but may be only in the system's cache.</param>
 /// <param name="LastBackgroundBatch">The number of the last background batch that had started.</param>
 internal sealed record CheckpointInput(
-    TreeState State, PageBitmap FreePages, List<uint> FreeListPages, uint PageCount, IReadOnlyList<(uint First, uint Last)> WrittenRanges,
+    CommittedTreeState State, PageBitmap FreePages, List<uint> FreeListPages, uint PageCount, IReadOnlyList<(uint First, uint Last)> WrittenRanges,
     long LastBackgroundBatch);

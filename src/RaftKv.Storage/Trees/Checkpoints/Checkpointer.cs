@@ -9,12 +9,13 @@ namespace RaftKv.Storage.Trees;
 /// Published pages never change, so a checkpoint is just another reader, which writes the dirty pages under its root. After a failed flush the disk's
 /// state is unknown, so the store rejects writes and checkpoints until it is reopened.
 /// </remarks>
-internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock writeLock, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages)
+internal sealed class Checkpointer(
+    PageManager pageManager, StoreWriteLock writeLock, TreeFileShrinker shrinker, MetaPage meta, List<uint> freeListPages)
     : IDisposable
 {
     // Work that blocks the writer is split into slices of well under a millisecond. A waiting writer runs between slices.
     private const long BytesTruncatedPerSlice = 1 << 20;
-    private const int LeavesPrunedPerSlice = 512;
+    private const int PageTableLeavesPrunedPerSlice = 512;
 
     // While the store is being written to, the file is truncated only if the excess is more than 1/TruncateThresholdDivisor of the size to keep.
     private const int TruncateThresholdDivisor = 8;
@@ -24,30 +25,30 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
     private readonly SemaphoreSlim _checkpointLock = new(1, 1);
     private readonly TreeCheckpointWriter _checkpointWriter =
         new(pageManager.File, pageManager.Cache, new PageReader(pageManager.Cache, pageManager.Readers, pageManager.Readers.Acquire()));
-    private MetaPage _meta = meta;
+    private MetaPage _lastCheckpoint = meta;
     private List<uint> _freeListPages = freeListPages;
-    private ReplayCost _replayCostInCheckpoint;      // the replay work that the running checkpoint will save
-    private long _pagesReplaced;           // since the newest checkpoint
+    private CrashReplayCost _replayCostInCheckpoint;      // the replay work that the running checkpoint will save
+    private long _pagesReplacedSinceCheckpoint;           // since the newest checkpoint
     private long _pagesReplacedBeforeCheckpoint;    // the pages replaced before the running checkpoint began
     private long _bytesToThrottle;
 
     /// <summary>The newest durable checkpoint.</summary>
-    public MetaPage LastCheckpoint => Volatile.Read(ref _meta);
+    public MetaPage LastCheckpoint => Volatile.Read(ref _lastCheckpoint);
 
     /// <summary>The work that recovery would have to replay after a crash.</summary>
-    public ReplayCost PendingReplayCost { get; private set; }
+    public CrashReplayCost PendingReplayCost { get; private set; }
 
     /// <summary>The pages that hold the free list of the newest durable checkpoint.</summary>
     public IReadOnlyList<uint> FreeListPages => _freeListPages;
 
-    /// <summary>Waits for the running checkpoint and the writer, and blocks both until <see cref="Resume"/>.</summary>
-    public void Suspend()
+    /// <summary>Waits for the running checkpoint and the writer, and blocks both until <see cref="ResumeWritesAndCheckpoints"/>.</summary>
+    public void SuspendWritesAndCheckpoints()
     {
         _checkpointLock.Wait();
         writeLock.Enter();
     }
 
-    public void Resume()
+    public void ResumeWritesAndCheckpoints()
     {
         writeLock.Leave();
         _checkpointLock.Release();
@@ -57,8 +58,8 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
     public void OnCommit(TreeTransaction transaction)
     {
         PendingReplayCost += transaction.Cost;
-        _pagesReplaced += transaction.CheckpointedPagesTouched;
-        _bytesToThrottle += transaction.Cost.InBytes(pageManager.PageSizeBytes);
+        _pagesReplacedSinceCheckpoint += transaction.CheckpointedPagesTouched;
+        _bytesToThrottle += transaction.Cost.ToEquivalentPutBytes(pageManager.PageSizeBytes);
     }
 
     /// <summary>
@@ -66,13 +67,13 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
     /// limited to <paramref name="bytesMax"/> per second until the checkpoint finishes. Do not call it inside a transaction.
     /// </summary>
     /// <param name="bytesMax">
-    /// The size at which a checkpoint is due, as <see cref="ReplayCost.InBytes"/>. Throttling starts at 1.5 times this size, or overwrites would be
-    /// throttled most of the time.
+    /// The size at which a checkpoint is due, as <see cref="CrashReplayCost.ToEquivalentPutBytes"/>. Throttling starts at 1.5 times this size, or
+    /// overwrites would be throttled most of the time.
     /// </param>
-    public void Throttle(long bytesMax)
+    public void ThrottleWriter(long bytesMax)
     {
         bool isBehind = pageManager.CheckpointingTransactionId != 0
-            && (PendingReplayCost - _replayCostInCheckpoint).InBytes(pageManager.PageSizeBytes) > bytesMax + bytesMax / 2;
+            && (PendingReplayCost - _replayCostInCheckpoint).ToEquivalentPutBytes(pageManager.PageSizeBytes) > bytesMax + bytesMax / 2;
         long delayMilliseconds = isBehind ? Math.Min(_bytesToThrottle * 1000 / bytesMax, ThrottleMillisecondsMax) : 0;
         if (isBehind && delayMilliseconds == 0)
             return;
@@ -96,7 +97,7 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
             CheckpointInput input = CaptureInput();
             try
             {
-                WriteOrReturnPages(input);
+                WriteOrFreePagesOnFailure(input);
                 Complete(input);
             }
             catch (Exception exception) when (exception is not (StorageFullException or StorageBusyException))
@@ -141,7 +142,7 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
             pageManager.LatestCheckpointTransactionId = pageManager.CurrentState.TransactionId;
             pageManager.CheckpointingTransactionId = pageManager.LatestCheckpointTransactionId;
             _replayCostInCheckpoint = PendingReplayCost;
-            _pagesReplacedBeforeCheckpoint = _pagesReplaced;
+            _pagesReplacedBeforeCheckpoint = _pagesReplacedSinceCheckpoint;
             pageManager.Cache.DirtyPages.AssignToCheckpoint();
             return new CheckpointInput(
                 pageManager.CurrentState, freePages, pages, pageManager.FreeList.PageCount, pageManager.Spiller.TakeWrittenRanges(),
@@ -153,7 +154,7 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
         }
     }
 
-    private void WriteOrReturnPages(CheckpointInput input)
+    private void WriteOrFreePagesOnFailure(CheckpointInput input)
     {
         try
         {
@@ -168,18 +169,19 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
 
     private void Write(CheckpointInput input)
     {
-        pageManager.Spiller.WaitForBatch(input.LastBackgroundBatch);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
-        Volatile.Write(ref _meta, _checkpointWriter.Write(input, _meta.CheckpointSequence + 1));
+        pageManager.Spiller.WaitForBatch(input.LastBackgroundBatch);     // avoids writing the same pages twice
+        Volatile.Write(ref _lastCheckpoint, _checkpointWriter.Write(input, _lastCheckpoint.CheckpointSequence + 1));
     }
 
     private void Complete(CheckpointInput input)
     {
         writeLock.RunInSlices(() => MarkDurable(input));
         writeLock.RunInSlices(() => pageManager.Cache.DirtyPages.PruneCheckpointedPages(PageManager.PagesReclaimedPerSlice));
-        uint[] roots = [.. input.State.Trees.Select(tree => tree.Root.Page)];
+        uint[] roots = [.. input.State.Trees.Select(tree => tree.Root.PageNumber)];
         uint pageTableLeafIndex = 0;
-        writeLock.RunInSlices(() => pageManager.Cache.Checksums.Prune(
-            ref pageTableLeafIndex, LeavesPrunedPerSlice, pageManager.Readers.OldestSnapshot(input.State.TransactionId) >= input.State.TransactionId,
+        writeLock.RunInSlices(() => pageManager.Cache.PendingChecksums.PruneUnneededChecksums(
+            ref pageTableLeafIndex, PageTableLeavesPrunedPerSlice,
+            pageManager.Readers.OldestSnapshot(input.State.TransactionId) >= input.State.TransactionId,
             roots));
         ReleaseSpace(isUnderLoad: pageManager.CurrentState.TransactionId > input.State.TransactionId);
     }
@@ -187,20 +189,20 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
     private void ReleaseSpace(bool isUnderLoad)
     {
         writeLock.RunInSlices(pageManager.ReclaimFreedPages);
-        writeLock.RunInSlices(TrimTail);
+        writeLock.RunInSlices(TrimTrailingFreePages);
         // No durable root reaches the free pages at the end, so the file can be truncated. Under load, keep a small excess. Otherwise the next puts
         // would grow the file again, and the writer would wait for the device both times.
         writeLock.RunInSlices(
-            () => pageManager.File.AllocatedPages > pageManager.SpaceAllocator.PagesToKeep
-                + (isUnderLoad ? pageManager.SpaceAllocator.PagesToKeep / TruncateThresholdDivisor : 0)
-            && pageManager.File.TruncateToward(pageManager.SpaceAllocator.PagesToKeep, BytesTruncatedPerSlice));
+            () => pageManager.File.LengthInPages > pageManager.SpaceAllocator.TruncationPageCountMin
+                + (isUnderLoad ? pageManager.SpaceAllocator.TruncationPageCountMin / TruncateThresholdDivisor : 0)
+            && pageManager.File.TruncateIncrementally(pageManager.SpaceAllocator.TruncationPageCountMin, BytesTruncatedPerSlice));
     }
 
     private bool MarkDurable(CheckpointInput input)
     {
         pageManager.DurableTransactionId = input.State.TransactionId;
-        shrinker.OnCheckpoint(_pagesReplacedBeforeCheckpoint, _replayCostInCheckpoint.Bytes);
-        _pagesReplaced -= _pagesReplacedBeforeCheckpoint;
+        shrinker.OnCheckpoint(_pagesReplacedBeforeCheckpoint, _replayCostInCheckpoint.KeyAndValueBytesPut);
+        _pagesReplacedSinceCheckpoint -= _pagesReplacedBeforeCheckpoint;
         PendingReplayCost -= _replayCostInCheckpoint;
         _replayCostInCheckpoint = default;
         // The old free list's pages wait for one more checkpoint, because a backup may be reading the checkpoint that they belong to.
@@ -209,9 +211,9 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
         return false;
     }
 
-    private bool TrimTail()
+    private bool TrimTrailingFreePages()
     {
-        pageManager.FreeList.TrimTail();
+        pageManager.FreeList.TrimTrailingFreePages();
         return false;
     }
 
@@ -221,7 +223,7 @@ internal sealed class Checkpointer(PageManager pageManager, StoreWriteLock write
         try
         {
             foreach (uint page in pages)
-                pageManager.FreeList.Return(page);
+                pageManager.FreeList.ReturnUnpublishedPage(page);
         }
         finally
         {

@@ -11,21 +11,21 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
 {
     // The size of each writeback. One writeback is in flight while the next is collected. Writing everything back at once blocks the log's flush and
     // all writers, and was measured to double the worst latency.
-    private const int WriteBackBytes = 2 << 20;
+    private const int WriteBackIntervalBytes = 2 << 20;
 
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
     private readonly PageReader _reader;
     private readonly PageWriteCoalescer _writeCoalescer;
     private readonly List<List<uint>> _dirtyPagesByLevel = [];
-    private readonly List<PagePointer> _children = [];     // a stack of the children of the branches on the current path
+    private readonly List<PagePointer> _childStack = [];     // a stack of the children of the branches on the current path
 
     public TreeCheckpointWriter(PageFile file, TreePageCache cache, PageReader reader)
     {
         _file = file;
         _cache = cache;
         _reader = reader;
-        _writeCoalescer = new PageWriteCoalescer(file, cache.Checksums.MarkWritten);
+        _writeCoalescer = new PageWriteCoalescer(file, cache.PendingChecksums.MarkWritten);
     }
 
     /// <summary>Makes a state durable: its pages first, then the meta page that references them.</summary>
@@ -45,19 +45,19 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
             CheckpointSequence = sequence,
             TransactionId = input.State.TransactionId,
             PageCount = input.PageCount,
-            FreeList = freeList,
+            FreeListHead = freeList,
             Trees = trees,
             MetaFields = input.State.MetaFields,
         };
-        StoreFile.WriteMeta(_file.File, meta);
+        StoreFileMetaPages.WriteMeta(_file.File, meta);
         _file.Flush();
         return meta;
     }
 
     // Writes the trees' dirty pages and returns the roots with their checksums.
-    private TreeRoot[] WriteTrees(TreeState state)
+    private TreeRoot[] WriteTrees(CommittedTreeState state)
     {
-        _children.Clear();
+        _childStack.Clear();
         _dirtyPagesByLevel.ForEach(level => level.Clear());
         _reader.Pin();
         try
@@ -74,57 +74,57 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         }
         finally
         {
-            _writeCoalescer.Discard();    // after an exception, the next checkpoint must not write these pages
+            _writeCoalescer.DiscardStagedPages();    // after an exception, the next checkpoint must not write these pages
             _reader.Unpin();
         }
     }
 
     private PagePointer WithChecksum(PagePointer pointer)
-        => pointer.IsNone ? pointer : pointer with { Checksum = _cache.Checksums.ChecksumOf(pointer) };
+        => pointer.IsNone ? pointer : pointer with { Checksum = _cache.PendingChecksums.ChecksumOf(pointer) };
 
     // Collects the pages to write. A clean page was written after its whole subtree, so the walk stops there. Level -1 means unknown.
     private void CollectDirtyPages(PagePointer pointer, int level)
     {
-        if (pointer.IsNone || !_cache.Checksums.NeedsWriting(pointer.Page))
+        if (pointer.IsNone || !_cache.PendingChecksums.NeedsCheckpointWrite(pointer.PageNumber))
             return;
-        int firstChildIndex = _children.Count;
+        int firstChildIndex = _childStack.Count;
         if (level != 0)
-            level = AddChildren(pointer);
-        int endChildIndex = _children.Count;
+            level = PushChildren(pointer);
+        int endChildIndex = _childStack.Count;
         while (_dirtyPagesByLevel.Count <= level)
             _dirtyPagesByLevel.Add([]);
-        _dirtyPagesByLevel[level].Add(pointer.Page);
+        _dirtyPagesByLevel[level].Add(pointer.PageNumber);
         for (int i = firstChildIndex; i < endChildIndex; i++)
-            CollectDirtyPages(_children[i], level - 1);
-        _children.RemoveRange(firstChildIndex, endChildIndex - firstChildIndex);
+            CollectDirtyPages(_childStack[i], level - 1);
+        _childStack.RemoveRange(firstChildIndex, endChildIndex - firstChildIndex);
     }
 
-    private int AddChildren(PagePointer pointer)
+    private int PushChildren(PagePointer pointer)
     {
         _reader.Pin();
         NodePage page = _reader.Get(pointer);
-        for (int i = 0; !page.IsLeaf && i < page.Count; i++)
-            _children.Add(page.Child(i));
+        for (int i = 0; !page.IsLeaf && i < page.CellCount; i++)
+            _childStack.Add(page.Child(i));
         return page.Level;
     }
 
     private void WriteLevel(List<uint> pages)
     {
         pages.Sort();
-        int pagesPerWriteBack = WriteBackBytes / _cache.PageSizeBytes;
+        int pagesPerWriteBack = WriteBackIntervalBytes / _cache.PageSizeBytes;
         for (int i = 0; i < pages.Count; i++)
         {
             if (i > 0 && i % pagesPerWriteBack == 0)
             {
-                _writeCoalescer.Write();
+                _writeCoalescer.WriteStagedPages();
                 _file.BeginWriteBack(pages[i - pagesPerWriteBack], pages[i - 1]);
             }
-            Stage(pages[i]);
+            StagePageForWrite(pages[i]);
         }
-        _writeCoalescer.Write();
+        _writeCoalescer.WriteStagedPages();
     }
 
-    private void Stage(uint page)
+    private void StagePageForWrite(uint page)
     {
         NodePage copy = _writeCoalescer.Stage(page);
         _reader.Pin();
@@ -134,7 +134,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         while (!_cache.TryMarkDirty(page, original.Start, isWriterChange: false));
         Buffer.MemoryCopy(original.Start, copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
         bool hasChildChecksums = true;
-        for (int i = 0; !copy.IsLeaf && i < copy.Count; i++)
+        for (int i = 0; !copy.IsLeaf && i < copy.CellCount; i++)
         {
             PagePointer child = copy.Child(i);
             hasChildChecksums &= child.Checksum != 0;
@@ -143,7 +143,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
             copy.SetChild(i, child);
         }
         if (!hasChildChecksums)
-            _cache.Checksums.ReplaceWithChecksummedCopy(page, copy, _reader.Slot);
+            _cache.PendingChecksums.ReplaceWithChecksummedCopy(page, copy, _reader.Slot);
         // Unpin, because a disk write may follow, and an access must not last that long.
         _reader.Unpin();
     }

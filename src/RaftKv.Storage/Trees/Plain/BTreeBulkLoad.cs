@@ -21,7 +21,7 @@ public sealed class BTreeBulkLoad : IDisposable
         _transaction = store.BeginWrite();
         try
         {
-            if (_transaction.Trees[BTreeStore.TreeId].Count > 0)
+            if (_transaction.Trees[BTreeStore.TreeId].EntryCount > 0)
                 throw new InvalidOperationException("A bulk load requires an empty store, but this store has entries.");
             _loader = new TreeBulkLoader(store.Pages, _transaction, BTreeStore.TreeId);
         }
@@ -33,7 +33,7 @@ public sealed class BTreeBulkLoad : IDisposable
     }
 
     /// <summary>The number of entries added.</summary>
-    public long Count => _loader.Count;
+    public long Count => _loader.EntryCount;
 
     /// <summary>Adds an entry.</summary>
     /// <param name="key">The key, up to <see cref="BTreeStore.KeyBytesMax"/> bytes. It must be greater than the previous key.</param>
@@ -44,7 +44,7 @@ public sealed class BTreeBulkLoad : IDisposable
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
-        BTreeStore.CheckLimits(key, value);
+        BTreeStore.ValidateKeyAndValueSize(key, value);
         if (Count > 0 && key.SequenceCompareTo(_loader.LastKey) <= 0)
             throw new KeyOrderException(Count);
         bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);

@@ -31,7 +31,7 @@ public sealed class BTreeCursor
         {
             NodePage page = GetCurrentLeaf(out int index);
             int length = page.KeyLength(index);
-            page.CopyKey(index, _file, ScratchBuffer.Reserve(ref _key, length));
+            page.CopyKey(index, _file, ScratchBuffer.EnsureCapacity(ref _key, length));
             return _key.AsSpan(0, length);
         }
     }
@@ -43,7 +43,7 @@ public sealed class BTreeCursor
         {
             NodePage page = GetCurrentLeaf(out int index);
             ReadOnlySpan<byte> value = page.Value(index);
-            return (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) == 0 ? value : ReadOverflow(value);
+            return (page.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) == 0 ? value : ReadOverflow(value);
         }
     }
 
@@ -51,7 +51,7 @@ public sealed class BTreeCursor
     internal ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
         NodePage page = GetCurrentLeaf(out int index);
-        isOverflow = (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0;
+        isOverflow = (page.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) != 0;
         return page.Value(index);
     }
 
@@ -63,7 +63,7 @@ public sealed class BTreeCursor
         {
             bool hasEntry = _cursor.SeekAtLeast(key);
             _cursor.PrefetchNext();
-            return EndMove(hasEntry);
+            return UnpinAllButCurrentLeaf(hasEntry);
         }
         catch
         {
@@ -78,7 +78,7 @@ public sealed class BTreeCursor
         _reader.Pin();
         try
         {
-            return EndMove(_cursor.SeekAtMost(key));
+            return UnpinAllButCurrentLeaf(_cursor.SeekAtMost(key));
         }
         catch
         {
@@ -91,30 +91,30 @@ public sealed class BTreeCursor
     public bool SeekFirst()
     {
         _reader.Pin();
-        return EndMove(_cursor.SeekFirst());
+        return UnpinAllButCurrentLeaf(_cursor.SeekFirst());
     }
 
     /// <summary>Moves to the last key.</summary>
     public bool SeekLast()
     {
         _reader.Pin();
-        return EndMove(_cursor.SeekLast());
+        return UnpinAllButCurrentLeaf(_cursor.SeekLast());
     }
 
     /// <summary>Moves to the next key. Returns false after the last key.</summary>
     public bool MoveNext()
     {
-        int version = _reader.PinVersion;
+        int version = _reader.AddressValidityStamp;
         bool hasEntry = _cursor.MoveNext();
-        return _reader.PinVersion == version ? hasEntry : EndMove(hasEntry);
+        return _reader.AddressValidityStamp == version ? hasEntry : UnpinAllButCurrentLeaf(hasEntry);
     }
 
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious()
     {
-        int version = _reader.PinVersion;
+        int version = _reader.AddressValidityStamp;
         bool hasEntry = _cursor.MovePrevious();
-        return _reader.PinVersion == version ? hasEntry : EndMove(hasEntry);
+        return _reader.AddressValidityStamp == version ? hasEntry : UnpinAllButCurrentLeaf(hasEntry);
     }
 
     private NodePage GetCurrentLeaf(out int index)
@@ -130,7 +130,7 @@ public sealed class BTreeCursor
     }
 
     // Ends the access of a move, and keeps the current entry's page pinned.
-    private bool EndMove(bool hasEntry)
+    private bool UnpinAllButCurrentLeaf(bool hasEntry)
     {
         if (hasEntry)
             _reader.UnpinExcept(_cursor.GetCurrentLeaf(out _));
@@ -141,7 +141,7 @@ public sealed class BTreeCursor
 
     private ReadOnlySpan<byte> ReadOverflow(ReadOnlySpan<byte> reference)
     {
-        int length = TreeValueReader.Length(reference, isOverflow: true);
+        int length = TreeValueReader.UncompressedLength(reference, isOverflow: true);
         if (_valueBuffer.Length < length)
             _valueBuffer = new byte[length];
         _file.ReadOverflow(OverflowReference.ReadFromEnd(reference), _valueBuffer);

@@ -7,7 +7,7 @@ public sealed class BTreeReadTransaction : IDisposable
 {
     private readonly TreeStore _store;
     private readonly PageReader _reader;
-    private readonly TreeState _state;
+    private readonly CommittedTreeState _state;
     private bool _hasEnded;
 
     internal BTreeReadTransaction(TreeStore store)
@@ -28,11 +28,11 @@ public sealed class BTreeReadTransaction : IDisposable
         _reader.Pin();
         try
         {
-            if (!TreeReader.TryGet(_reader, _state.Trees[BTreeStore.TreeId].Root, key, out ReadOnlySpan<byte> value, out bool isOverflow))
+            if (!TreePointReader.TryGet(_reader, _state.Trees[BTreeStore.TreeId].Root, key, out ReadOnlySpan<byte> value, out bool isOverflow))
                 return false;
-            length = TreeValueReader.Length(value, isOverflow);
+            length = TreeValueReader.UncompressedLength(value, isOverflow);
             if (length <= destination.Length)
-                TreeValueReader.Copy(_reader, _state.Trees, value, isOverflow, destination);
+                TreeValueReader.CopyCellValue(_reader, _state.Trees, value, isOverflow, destination);
             return true;
         }
         finally

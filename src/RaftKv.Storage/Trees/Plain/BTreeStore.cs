@@ -25,10 +25,10 @@ public sealed class BTreeStore : IDisposable
     public const int ValueBytesMax = 1 << 30;
 
     /// <summary>The number of entries.</summary>
-    public long Count => Trees.CurrentState.Trees[TreeId].Count;
+    public long Count => Trees.CurrentState.Trees[TreeId].EntryCount;
 
     /// <summary>The number of bytes put since the last completed checkpoint began.</summary>
-    public long BytesSinceCheckpoint => Trees.PendingReplayCost.Bytes;
+    public long BytesSinceCheckpoint => Trees.PendingReplayCost.KeyAndValueBytesPut;
 
     /// <summary>Bytes of the file up to its last used page.</summary>
     public long FileBytes => Trees.File.OffsetOf(Trees.FreeList.PageCount);
@@ -90,7 +90,7 @@ public sealed class BTreeStore : IDisposable
         }
     }
 
-    internal static void CheckLimits(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    internal static void ValidateKeyAndValueSize(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (key.Length > KeyBytesMax)
             throw new ArgumentException($"The key has {key.Length} bytes, but the limit is {KeyBytesMax} bytes.", nameof(key));

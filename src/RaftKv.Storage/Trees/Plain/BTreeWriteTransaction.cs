@@ -26,12 +26,12 @@ public sealed class BTreeWriteTransaction : IDisposable
     public bool Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
-        BTreeStore.CheckLimits(key, value);
+        BTreeStore.ValidateKeyAndValueSize(key, value);
         _transaction.BeginChange(usesReserve: false);
         bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);
         if (isOverflow)
             _transaction.WriteOverflow(value).Write(_overflowReference);
-        _transaction.WrittenBytes += key.Length + value.Length;
+        _transaction.KeyAndValueBytesPut += key.Length + value.Length;
         bool wasAdded = _store.Writer.Put(_transaction, BTreeStore.TreeId, key, isOverflow ? _overflowReference : value, isOverflow);
         _transaction.FreeValue(_store.Writer.LastRemovedValue);
         _transaction.EndChange();

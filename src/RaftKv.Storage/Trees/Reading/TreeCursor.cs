@@ -16,32 +16,32 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private readonly PagePointer[] _pathPages = new PagePointer[DepthMax];
     private readonly int[] _childIndexes = new int[DepthMax];
     private NodePage _leaf;
-    private int _pinVersion = -1;
+    private int _addressValidityStamp = -1;
     private int _depth;
-    private int _index;
+    private int _indexInLeaf;
     private int _leafEntryCount;
     private bool _hasMoveFailed;      // the last move threw an exception
 
     /// <summary>Whether the addresses found for the current entry are still valid.</summary>
-    public bool IsLeafPinned => _pinVersion == reader.PinVersion;
+    public bool IsLeafPinned => _addressValidityStamp == reader.AddressValidityStamp;
 
     /// <summary>Whether the cursor is positioned on an entry.</summary>
     public bool IsValid { get; private set; }
 
-    public int KeyLength => Leaf().KeyLength(_index);
+    public int KeyLength => GetCurrentLeaf().KeyLength(_indexInLeaf);
 
-    public bool IsOverflow => (Leaf().ValueLengthAndFlag(_index) & NodePage.OverflowFlag) != 0;
+    public bool IsValueOverflow => (GetCurrentLeaf().ValueLengthAndFlag(_indexInLeaf) & NodePage.ValueOverflowFlag) != 0;
 
-    public ReadOnlySpan<byte> Value => Leaf().Value(_index);
+    public ReadOnlySpan<byte> Value => GetCurrentLeaf().Value(_indexInLeaf);
 
-    public int CopyKey(Span<byte> destination) => Leaf().CopyKey(_index, reader.File, destination);
+    public int CopyKey(Span<byte> destination) => GetCurrentLeaf().CopyKey(_indexInLeaf, reader.File, destination);
 
     /// <summary>The current entry's page, and its slot there.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public NodePage GetCurrentLeaf(out int index)
     {
-        index = _index;
-        return _pinVersion == reader.PinVersion ? _leaf : Leaf();
+        index = _indexInLeaf;
+        return _addressValidityStamp == reader.AddressValidityStamp ? _leaf : GetCurrentLeaf();
     }
 
     public byte[] CopyKey()
@@ -57,7 +57,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         if (!Descend(key, SeekMode.Key))
             return false;
         PositionAt(_leaf.LowerBound(key, reader.File, out _));
-        return _index < _leafEntryCount || MoveToNextLeaf();
+        return _indexInLeaf < _leafEntryCount || MoveToNextLeaf();
     }
 
     /// <summary>Moves to the last entry whose key is not above <paramref name="key"/>.</summary>
@@ -77,14 +77,14 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     {
         if (!IsValid)
             return HandleMoveFromInvalidPosition();
-        return ++_index < _leafEntryCount || MoveToNextLeaf();
+        return ++_indexInLeaf < _leafEntryCount || MoveToNextLeaf();
     }
 
     public bool MovePrevious()
     {
         if (!IsValid)
             return HandleMoveFromInvalidPosition();
-        return --_index >= 0 || MoveToPreviousLeaf();
+        return --_indexInLeaf >= 0 || MoveToPreviousLeaf();
     }
 
     private enum SeekMode
@@ -95,7 +95,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     }
 
     // Invalidates the position until the move completes.
-    private void BeginMove()
+    private void InvalidatePositionForMove()
     {
         IsValid = false;
         _hasMoveFailed = true;
@@ -103,7 +103,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
 
     private bool PositionAt(int index)
     {
-        _index = index;
+        _indexInLeaf = index;
         _hasMoveFailed = false;
         return IsValid = true;
     }
@@ -115,7 +115,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
 
     private bool Descend(ReadOnlySpan<byte> key, SeekMode mode)
     {
-        BeginMove();
+        InvalidatePositionForMove();
         _depth = 0;
         if (root.IsNone)
             return CompleteMoveAtEnd();
@@ -133,13 +133,13 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
             Invariant.Check(depth + 1 < DepthMax);
             int index = mode switch
             {
-                SeekMode.Key => page.FindChild(key, reader.File),
+                SeekMode.Key => page.FindChildIndex(key, reader.File),
                 SeekMode.First => 0,
-                _ => page.Count - 1,
+                _ => page.CellCount - 1,
             };
             _childIndexes[depth] = index;
             _pathPages[++depth] = page.Child(index);
-            page = TreeReader.GetChild(reader, page, index);
+            page = TreePointReader.GetChild(reader, page, index);
         }
         _depth = depth;
         SetLeaf(page);
@@ -148,31 +148,31 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private void SetLeaf(NodePage leaf)
     {
         _leaf = leaf;
-        _leafEntryCount = leaf.Count;
-        _pinVersion = reader.PinVersion;
+        _leafEntryCount = leaf.CellCount;
+        _addressValidityStamp = reader.AddressValidityStamp;
     }
 
-    private NodePage Leaf()
+    private NodePage GetCurrentLeaf()
     {
-        if (_pinVersion != reader.PinVersion)
+        if (_addressValidityStamp != reader.AddressValidityStamp)
             SetLeaf(reader.Get(_pathPages[_depth]));
         return _leaf;
     }
 
     private bool MoveToNextLeaf()
     {
-        BeginMove();
+        InvalidatePositionForMove();
         reader.Pin();
         for (int depth = _depth - 1; depth >= 0; depth--)
         {
             NodePage page = reader.Get(_pathPages[depth]);
-            if (_childIndexes[depth] + 1 >= page.Count)
+            if (_childIndexes[depth] + 1 >= page.CellCount)
                 continue;
             int index = ++_childIndexes[depth];
             _pathPages[depth + 1] = page.Child(index);
             DescendFrom(depth + 1, default, SeekMode.First);
-            if (depth == _depth - 1 && index + 1 < page.Count)
-                reader.Cache.Prefetch(page.Child(index + 1));
+            if (depth == _depth - 1 && index + 1 < page.CellCount)
+                reader.Cache.PrefetchIntoCpuCache(page.Child(index + 1));
             PrefetchCells(0);
             return PositionAt(0);
         }
@@ -184,20 +184,20 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     {
         if (!IsValid || !IsLeafPinned)
             return;
-        PrefetchCells(_index);
+        PrefetchCells(_indexInLeaf);
         if (_depth == 0)
             return;
         NodePage parent = reader.Get(_pathPages[_depth - 1]);
         int nextChildIndex = _childIndexes[_depth - 1] + 1;
-        if (nextChildIndex < parent.Count)
-            reader.Cache.Prefetch(parent.Child(nextChildIndex));
+        if (nextChildIndex < parent.CellCount)
+            reader.Cache.PrefetchIntoCpuCache(parent.Child(nextChildIndex));
     }
 
     private void PrefetchCells(int from) => _leaf.PrefetchCells(from, Math.Min(_leafEntryCount, from + PrefetchCellsMax));
 
     private bool MoveToPreviousLeaf()
     {
-        BeginMove();
+        InvalidatePositionForMove();
         reader.Pin();
         for (int depth = _depth - 1; depth >= 0; depth--)
         {

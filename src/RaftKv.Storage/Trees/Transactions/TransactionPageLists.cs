@@ -20,7 +20,7 @@ internal sealed class TransactionPageLists
 
     public List<uint> FreedShortLivedDurablePages { get; } = [];
 
-    public List<ValueReference> FreedFragments { get; } = [];
+    public List<OutOfCellValueReference> FreedFragments { get; } = [];
 
     /// <summary>Clears the lists, and releases the memory that only a very large transaction needs.</summary>
     public void Clear()

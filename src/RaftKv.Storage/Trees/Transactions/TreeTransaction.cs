@@ -9,10 +9,10 @@ namespace RaftKv.Storage.Trees;
 /// <param name="pageManager">The store.</param>
 /// <param name="baseState">The state that the transaction starts from.</param>
 /// <param name="pages">Reusable lists that no other transaction is using.</param>
-internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState baseState, TransactionPageLists pages)
+internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedTreeState baseState, TransactionPageLists pages)
 {
     private long _checkpointedPagesTouched;     // checkpointed pages that were replaced, or read for a put
-    private bool _usesReserve;
+    private bool _mayUseDiskReserve;
     private bool _isChangeIncomplete;
 
     /// <summary>The transaction's number. Each page records the number of the transaction that created it.</summary>
@@ -47,22 +47,22 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     public long OldestShortLivedPageTransactionId { get; private set; } = long.MaxValue;
 
     /// <summary>Freed values whose fragments the commit removes. They are freed while another tree is being changed.</summary>
-    public List<ValueReference> FreedFragments => pages.FreedFragments;
+    public List<OutOfCellValueReference> FreedFragments => pages.FreedFragments;
 
     public PageReader Reader => pageManager.WriterPageReader;
 
     /// <summary>Pages that hold large values, as of this transaction.</summary>
     public long OverflowPageCount
     {
-        get => MetaFields[MetaPage.OverflowPagesField];
-        private set => MetaFields[MetaPage.OverflowPagesField] = value;
+        get => MetaFields[MetaPage.OverflowPageCountFieldIndex];
+        private set => MetaFields[MetaPage.OverflowPageCountFieldIndex] = value;
     }
 
     /// <summary>Whether any cell refers to an overflow run or to fragments.</summary>
-    public bool HasOverflowData => OverflowPageCount > 0 || Trees[MetaPage.FragmentTreeId].Count > 0;
+    public bool HasOverflowData => OverflowPageCount > 0 || Trees[MetaPage.FragmentTreeId].EntryCount > 0;
 
     /// <summary>Bytes of keys and values put, for the checkpoint schedule.</summary>
-    public long WrittenBytes { get; set; }
+    public long KeyAndValueBytesPut { get; set; }
 
     /// <summary>The number of checkpointed pages that the transaction replaced, or read for a put.</summary>
     public long CheckpointedPagesTouched => _checkpointedPagesTouched;
@@ -71,7 +71,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     public bool IsMaintenance { get; set; }
 
     /// <summary>The cost of replaying the transaction.</summary>
-    public ReplayCost Cost => IsMaintenance ? default : new ReplayCost(WrittenBytes, _checkpointedPagesTouched);
+    public CrashReplayCost Cost => IsMaintenance ? default : new CrashReplayCost(KeyAndValueBytesPut, _checkpointedPagesTouched);
 
     /// <summary>Begins a change. Pages found during it stay at their addresses until <see cref="EndChange"/>.</summary>
     /// <param name="usesReserve">Whether the change may use the space reserved for deletions.</param>
@@ -80,7 +80,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     {
         ThrowIfChangeFailed();
         _isChangeIncomplete = true;
-        _usesReserve = usesReserve;
+        _mayUseDiskReserve = usesReserve;
         Reader.Pin();
     }
 
@@ -104,20 +104,20 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
 
     public NodePage NewPage(out PagePointer pointer)
     {
-        pointer = new PagePointer(TakePage(), 0);
-        return new NodePage(pageManager.Cache.Create(pointer.Page, Reader.Slot));
+        pointer = new PagePointer(AllocatePageNumber(), 0);
+        return new NodePage(pageManager.Cache.CreateDirtyPage(pointer.PageNumber, Reader.Slot));
     }
 
-    private uint TakePage()
+    private uint AllocatePageNumber()
     {
-        pageManager.SpaceAllocator.EnsureSpace(1, _usesReserve);
+        pageManager.SpaceAllocator.EnsureSpace(1, _mayUseDiskReserve);
         uint page = pageManager.FreeList.TakePage();
         CreatedPages.Add(page);
         return page;
     }
 
     /// <summary>Returns the page if this transaction created it. Otherwise returns a new page that replaces it, which the caller must fill.</summary>
-    public PagePointer Replace(PagePointer pointer)
+    public PagePointer ReuseOrAllocateReplacement(PagePointer pointer)
     {
         NodePage page = Reader.Get(pointer);
         if (page.TransactionId == Id)
@@ -126,7 +126,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
             return pointer;
         }
         NewPage(out PagePointer replacement);
-        Free(pointer.Page, page.TransactionId);
+        Free(pointer.PageNumber, page.TransactionId);
         return replacement;
     }
 
@@ -136,26 +136,26 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     /// <remarks>An uncached page is read directly into the copy's frame, because only old readers will need the original.</remarks>
     public NodePage MakeWritable(ref PagePointer pointer)
     {
-        byte* cachedFrame = pageManager.Cache.Find(pointer.Page);
-        NodePage page = new(cachedFrame != null ? cachedFrame : pageManager.Cache.Read(pointer, Reader.Slot));
+        byte* cachedFrame = pageManager.Cache.Find(pointer.PageNumber);
+        NodePage page = new(cachedFrame != null ? cachedFrame : pageManager.Cache.ReadIntoPrivateFrame(pointer, Reader.Slot));
         if (page.TransactionId == Id)
         {
             if (cachedFrame == null)
-                pageManager.Cache.PublishFrame(pointer.Page, page.Start);
+                pageManager.Cache.PublishFrame(pointer.PageNumber, page.Start);
             return MarkDirty(pointer);
         }
-        uint oldPageNumber = pointer.Page;
+        uint oldPageNumber = pointer.PageNumber;
         long creatingTransactionId = page.TransactionId;
-        NodePage copy = cachedFrame != null ? Copy(page, out pointer) : AdoptLoadedPage(page, out pointer);
-        copy.PageNumber = pointer.Page;
+        NodePage copy = cachedFrame != null ? CopyToNewPage(page, out pointer) : AdoptLoadedPage(page, out pointer);
+        copy.PageNumber = pointer.PageNumber;
         copy.TransactionId = Id;
         if (!copy.IsLeaf && creatingTransactionId <= pageManager.LatestCheckpointTransactionId)
-            BranchesNeedingChecksums.Add(pointer.Page);
+            BranchesNeedingChecksums.Add(pointer.PageNumber);
         Free(oldPageNumber, creatingTransactionId);
         return copy;
     }
 
-    private NodePage Copy(NodePage page, out PagePointer pointer)
+    private NodePage CopyToNewPage(NodePage page, out PagePointer pointer)
     {
         NodePage copy = NewPage(out pointer);
         Buffer.MemoryCopy(page.Start, copy.Start, pageManager.PageSizeBytes, pageManager.PageSizeBytes);
@@ -166,14 +166,14 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     {
         try
         {
-            pointer = new PagePointer(TakePage(), 0);
+            pointer = new PagePointer(AllocatePageNumber(), 0);
         }
         catch
         {
             pageManager.Cache.FreeFrame(loadedPage.Start);
             throw;
         }
-        pageManager.Cache.AdoptFrame(pointer.Page, loadedPage.Start);
+        pageManager.Cache.UseFrameForNewPage(pointer.PageNumber, loadedPage.Start);
         return loadedPage;
     }
 
@@ -183,7 +183,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
         NodePage page;
         do
             page = Reader.Get(pointer);
-        while (!pageManager.Cache.TryMarkDirty(pointer.Page, page.Start, isWriterChange: true));
+        while (!pageManager.Cache.TryMarkDirty(pointer.PageNumber, page.Start, isWriterChange: true));
         return page;
     }
 
@@ -200,7 +200,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     {
         bool isInCheckpoint = creatingTransactionId <= pageManager.LatestCheckpointTransactionId;
         _checkpointedPagesTouched += isInCheckpoint ? 1 : 0;
-        if (creatingTransactionId - 1 > pageManager.LongReaderSnapshot)
+        if (creatingTransactionId - 1 > pageManager.NewestLongReaderSnapshotId)
         {
             (isInCheckpoint ? FreedShortLivedDurablePages : FreedShortLivedPages).Add(page);
             OldestShortLivedPageTransactionId = Math.Min(OldestShortLivedPageTransactionId, creatingTransactionId);
@@ -221,7 +221,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
         var overflow = new OverflowReference(0, PageChecksum.Compute(value), value.Length);
         return WriteOverflow(overflow with
         {
-            Page = pageManager.SpaceAllocator.AllocateContiguous(overflow.PageCount(pageManager.PageSizeBytes), _usesReserve),
+            FirstPageNumber = pageManager.SpaceAllocator.AllocateContiguous(overflow.PageCount(pageManager.PageSizeBytes), _mayUseDiskReserve),
         }, value);
     }
 
@@ -231,10 +231,10 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
         uint firstPage = pageManager.FreeList.TakeContiguousBefore(overflow.PageCount(pageManager.PageSizeBytes), beforePage);
         if (firstPage == 0)
             return false;
-        OverflowReference moved = overflow with { Page = firstPage };
+        OverflowReference moved = overflow with { FirstPageNumber = firstPage };
         TrackOverflowPages(moved);
         var value = new byte[overflow.Length];
-        pageManager.File.Read(overflow.Page, overflow.Checksum, value);
+        pageManager.File.Read(overflow.FirstPageNumber, overflow.Checksum, value);
         pageManager.File.WriteOverflow(firstPage, value);
         FreeOverflow(overflow);
         overflow = moved;
@@ -244,18 +244,18 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     private OverflowReference WriteOverflow(OverflowReference overflow, ReadOnlySpan<byte> value)
     {
         TrackOverflowPages(overflow);
-        pageManager.File.WriteOverflow(overflow.Page, value);
+        pageManager.File.WriteOverflow(overflow.FirstPageNumber, value);
         return overflow;
     }
 
     private void TrackOverflowPages(OverflowReference overflow)
     {
-        uint firstPage = overflow.Page;
+        uint firstPage = overflow.FirstPageNumber;
         uint pageCount = overflow.PageCount(pageManager.PageSizeBytes);
         for (uint page = firstPage; page < firstPage + pageCount; page++)
             CreatedPages.Add(page);
         OverflowPageCount += pageCount;
-        pageManager.Spiller.AddOverflowPages(firstPage, pageCount);
+        pageManager.Spiller.RecordOverflowPagesWritten(firstPage, pageCount);
     }
 
     /// <summary>Frees a long key's overflow run.</summary>
@@ -266,7 +266,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
     }
 
     /// <summary>Frees a value that is outside its cell.</summary>
-    public void FreeValue(ValueReference value)
+    public void FreeValue(OutOfCellValueReference value)
     {
         if (value.IsFragmented)
             FreedFragments.Add(value);
@@ -276,9 +276,9 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, TreeState 
 
     private void FreeOverflow(OverflowReference overflow)
     {
-        uint endPage = overflow.Page + overflow.PageCount(pageManager.PageSizeBytes);
-        for (uint page = overflow.Page; page < endPage; page++)
+        uint endPage = overflow.FirstPageNumber + overflow.PageCount(pageManager.PageSizeBytes);
+        for (uint page = overflow.FirstPageNumber; page < endPage; page++)
             FreedDurablePages.Add(page);
-        OverflowPageCount -= endPage - overflow.Page;
+        OverflowPageCount -= endPage - overflow.FirstPageNumber;
     }
 }

@@ -8,7 +8,7 @@ internal static class RandomDataDetector
     private const int SampleCount = 128;
 
     // LZ4 skips ahead in longer values that do not compress.
-    private const int LengthMax = 8 << 10;
+    private const int InspectedValueBytesMax = 8 << 10;
 
     // 128 random bytes have about 101 different values. Text and padded data have fewer, and counters have more.
     private const int DistinctBytesMin = 93;
@@ -16,7 +16,7 @@ internal static class RandomDataDetector
 
     public static bool LooksRandom(ReadOnlySpan<byte> value)
     {
-        if (value.Length is < SampleCount or > LengthMax)
+        if (value.Length is < SampleCount or > InspectedValueBytesMax)
             return false;
         Span<ulong> seenBytesBitmap = [0, 0, 0, 0];
         for (int i = 0; i < SampleCount; i++)

@@ -11,23 +11,24 @@ namespace RaftKv.Storage.Trees;
 /// </remarks>
 internal static class TreeValueReader
 {
-    public static int Length(ReadOnlySpan<byte> value, bool isOverflow) => isOverflow ? ValueReference.ReadFromEnd(value).Length : value.Length;
+    public static int UncompressedLength(ReadOnlySpan<byte> value, bool isOverflow) =>
+        isOverflow ? OutOfCellValueReference.ReadFromEnd(value).UncompressedLength : value.Length;
 
     /// <exception cref="StorageCorruptException">The value is damaged. The destination's content must not be used.</exception>
-    public static void Copy(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> value, bool isOverflow, Span<byte> destination)
+    public static void CopyCellValue(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> value, bool isOverflow, Span<byte> destination)
     {
         if (isOverflow)
-            Read(reader, trees[MetaPage.FragmentTreeId].Root, ValueReference.ReadFromEnd(value), destination);
+            ReadOutOfCellValue(reader, trees[MetaPage.FragmentTreeId].Root, OutOfCellValueReference.ReadFromEnd(value), destination);
         else
             value.CopyTo(destination);
     }
 
     /// <summary>Reads a value that is outside its cell, given the root of the fragment tree.</summary>
-    /// <inheritdoc cref="Copy" path="/exception"/>
-    public static void Read(PageReader reader, PagePointer fragmentRoot, ValueReference value, Span<byte> destination)
+    /// <inheritdoc cref="CopyCellValue" path="/exception"/>
+    public static void ReadOutOfCellValue(PageReader reader, PagePointer fragmentRoot, OutOfCellValueReference value, Span<byte> destination)
     {
         ReadOnlySpan<byte> firstFragment = value is { IsFragmented: true, StoredLength: > 0 }
-            ? ValueFragmentTree.Get(reader, fragmentRoot, value, 0)
+            ? ValueFragmentTree.GetFragmentAt(reader, fragmentRoot, value, 0)
             : [];
         if (!value.IsCompressed)
         {
@@ -53,18 +54,19 @@ internal static class TreeValueReader
     }
 
     /// <summary>Decompresses the stored bytes of a value.</summary>
-    /// <inheritdoc cref="Copy" path="/exception"/>
-    public static void Decompress(PageFile file, PagePointer fragmentRoot, ValueReference value, ReadOnlySpan<byte> block, Span<byte> destination)
+    /// <inheritdoc cref="CopyCellValue" path="/exception"/>
+    public static void Decompress(
+        PageFile file, PagePointer fragmentRoot, OutOfCellValueReference value, ReadOnlySpan<byte> block, Span<byte> destination)
     {
-        if (Lz4BlockCodec.Instance.TryDecompress(block, destination[..value.Length]))
+        if (Lz4BlockCodec.Instance.TryDecompress(block, destination[..value.UncompressedLength]))
             return;
-        string location = value.IsFragmented ? $"fragment position {value.Location}" : $"page {value.Overflow.Page}";
-        throw file.ReportCorruption(value.IsFragmented ? fragmentRoot.Page : value.Overflow.Page,
-            $"the compressed value at {location} is not an LZ4 block of {value.Length} bytes");
+        string location = value.IsFragmented ? $"fragment position {value.Location}" : $"page {value.Overflow.FirstPageNumber}";
+        throw file.ReportCorruption(value.IsFragmented ? fragmentRoot.PageNumber : value.Overflow.FirstPageNumber,
+            $"the compressed value at {location} is not an LZ4 block of {value.UncompressedLength} bytes");
     }
 
     private static void ReadStoredBytes(
-        PageReader reader, PagePointer fragmentRoot, ValueReference value, ReadOnlySpan<byte> firstFragment, Span<byte> destination)
+        PageReader reader, PagePointer fragmentRoot, OutOfCellValueReference value, ReadOnlySpan<byte> firstFragment, Span<byte> destination)
     {
         if (!value.IsFragmented)
         {
@@ -74,7 +76,7 @@ internal static class TreeValueReader
         firstFragment.CopyTo(destination);
         for (int copiedBytes = firstFragment.Length; copiedBytes < destination.Length;)
         {
-            ReadOnlySpan<byte> fragment = ValueFragmentTree.Get(reader, fragmentRoot, value, copiedBytes);
+            ReadOnlySpan<byte> fragment = ValueFragmentTree.GetFragmentAt(reader, fragmentRoot, value, copiedBytes);
             fragment.CopyTo(destination[copiedBytes..]);
             copiedBytes += fragment.Length;
         }

@@ -13,7 +13,7 @@ internal static class ValueFragmentTree
     public const int KeyBytes = sizeof(long);
 
     /// <summary>The number of unused positions between two values, so that adjacent fragments always belong to the same value.</summary>
-    public const int GapBetweenValues = 1;
+    public const int UnusedPositionsBetweenValues = 1;
 
     public static void WriteKey(Span<byte> key, long position) => BinaryPrimitives.WriteInt64BigEndian(key, position);
 
@@ -28,24 +28,24 @@ internal static class ValueFragmentTree
 
     /// <summary>Begins a new access of the reader, and returns the fragment that starts at an offset in a value's stored bytes.</summary>
     /// <exception cref="StorageCorruptException">There is no such fragment, or it extends beyond the value.</exception>
-    public static ReadOnlySpan<byte> Get(PageReader reader, PagePointer root, ValueReference value, int offset)
+    public static ReadOnlySpan<byte> GetFragmentAt(PageReader reader, PagePointer root, OutOfCellValueReference value, int offset)
     {
         Span<byte> key = stackalloc byte[KeyBytes];
         WriteKey(key, value.Location + offset);
         reader.Pin();
-        TreeReader.TryGet(reader, root, key, out ReadOnlySpan<byte> fragment, out _);
-        Verify(reader.File, root, value, offset, fragment.Length);
+        TreePointReader.TryGet(reader, root, key, out ReadOnlySpan<byte> fragment, out _);
+        VerifyFragmentLength(reader.File, root, value, offset, fragment.Length);
         return fragment;
     }
 
     /// <summary>Checks the length of the fragment that was found at an offset in a value. The length is 0 if none was found.</summary>
-    /// <inheritdoc cref="Get" path="/exception"/>
-    public static void Verify(PageFile file, PagePointer root, ValueReference value, int offset, int length)
+    /// <inheritdoc cref="GetFragmentAt" path="/exception"/>
+    public static void VerifyFragmentLength(PageFile file, PagePointer root, OutOfCellValueReference value, int offset, int length)
     {
         if (length == 0 || length > value.StoredLength - offset)
         {
             throw file.ReportCorruption(
-                root.Page, $"the fragments at position {value.Location} do not add up to the value's {value.StoredLength} bytes");
+                root.PageNumber, $"the fragments at position {value.Location} do not add up to the value's {value.StoredLength} bytes");
         }
     }
 }

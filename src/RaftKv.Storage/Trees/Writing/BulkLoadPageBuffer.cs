@@ -42,7 +42,7 @@ internal sealed unsafe class BulkLoadPageBuffer(int level, int pageSizeBytes) : 
             destination, key.Length, overflowPointer, destination + key.Length + overflow.Length, payload.Length, lengthAndFlag);
         int bytes = _usedPageBytes + NodePage.SlotBytes + _cellHeaderBytes + length;
         // The common prefix is stored once, so the entries may fit even if their sum exceeds a page.
-        if (bytes > pageSizeBytes && NodePageBuilder.Measure(_entries.AsSpan(0, _count + 1), level == 0) > pageSizeBytes)
+        if (bytes > pageSizeBytes && NodePageBuilder.MeasurePageBytes(_entries.AsSpan(0, _count + 1), level == 0) > pageSizeBytes)
             return false;
         _count++;
         _usedBufferBytes += length;

@@ -9,37 +9,37 @@ namespace RaftKv.Storage.Trees;
 internal sealed unsafe class NodePageBuilder : IDisposable
 {
     private readonly int _pageSizeBytes;
-    private readonly byte* _scratch;
+    private readonly byte* _scratchPages;
 
     public NodePageBuilder(int pageSizeBytes, int scratchPages)
     {
         _pageSizeBytes = pageSizeBytes;
-        _scratch = (byte*)NativeMemory.Alloc((nuint)(pageSizeBytes * scratchPages));
-        Entries = new TreeNodeEntry[scratchPages * pageSizeBytes / NodePage.SlotBytes + scratchPages];
+        _scratchPages = (byte*)NativeMemory.Alloc((nuint)(pageSizeBytes * scratchPages));
+        ScratchEntries = new TreeNodeEntry[scratchPages * pageSizeBytes / NodePage.SlotBytes + scratchPages];
     }
 
     /// <summary>A buffer for the entries of as many pages as there are scratch pages, plus a few extra entries.</summary>
-    public TreeNodeEntry[] Entries { get; }
+    public TreeNodeEntry[] ScratchEntries { get; }
 
-    /// <summary>Lists a page's entries in <see cref="Entries"/>, and returns the end index. They are valid until the page changes.</summary>
+    /// <summary>Lists a page's entries in <see cref="ScratchEntries"/>, and returns the end index. They are valid until the page changes.</summary>
     public int CollectEntries(NodePage page, int start)
     {
-        int count = page.Count;
+        int count = page.CellCount;
         for (int i = 0; i < count; i++)
-            Entries[start + i] = TreeNodeEntry.FromPage(page, i);
+            ScratchEntries[start + i] = TreeNodeEntry.FromPage(page, i);
         return start + count;
     }
 
     /// <summary>Writes the payload of a branch's entry.</summary>
-    public static void WriteChild(byte* payload, PagePointer pointer, long summary)
+    public static void WriteChildPayload(byte* payload, PagePointer pointer, long summary)
     {
-        ((uint*)payload)[0] = pointer.Page;
+        ((uint*)payload)[0] = pointer.PageNumber;
         ((uint*)payload)[1] = pointer.Checksum;
         ((long*)payload)[1] = summary;
     }
 
     /// <summary>Returns the size that the entries would have as one page. It may exceed the page size.</summary>
-    public static int Measure(ReadOnlySpan<TreeNodeEntry> entries, bool isLeaf)
+    public static int MeasurePageBytes(ReadOnlySpan<TreeNodeEntry> entries, bool isLeaf)
     {
         int prefixLength = SharedPrefixLength(entries, isLeaf);
         int cellHeaderBytes = isLeaf ? NodePage.LeafCellHeaderBytes : 0;
@@ -58,10 +58,10 @@ internal sealed unsafe class NodePageBuilder : IDisposable
 
     /// <summary>Writes the entries into a scratch page. Use it to rebuild several pages that exchange entries.</summary>
     public NodePage BuildInScratch(int scratchPage, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
-        => Write(new NodePage(_scratch + scratchPage * _pageSizeBytes), entries, pageNumber, level, transactionId);
+        => BuildInSeparatePage(new NodePage(_scratchPages + scratchPage * _pageSizeBytes), entries, pageNumber, level, transactionId);
 
     /// <summary>Writes the entries into a page that stores none of them.</summary>
-    public NodePage Write(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
+    public NodePage BuildInSeparatePage(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
     {
         bool isLeaf = level == 0;
         int prefixLength = SharedPrefixLength(entries, isLeaf);
@@ -78,14 +78,14 @@ internal sealed unsafe class NodePageBuilder : IDisposable
             WriteLeafCells(page, entries, prefixLength);
         else
             WriteBranchCells(page, entries, prefixLength);
-        page.Count = entries.Length;
-        page.ClearGap();
+        page.CellCount = entries.Length;
+        page.ZeroFreeSpace();
         return page;
     }
 
     /// <summary>Copies a prepared scratch page to its destination.</summary>
     public void CopyFromScratch(int scratchPage, NodePage page)
-        => Buffer.MemoryCopy(_scratch + scratchPage * _pageSizeBytes, page.Start, _pageSizeBytes, _pageSizeBytes);
+        => Buffer.MemoryCopy(_scratchPages + scratchPage * _pageSizeBytes, page.Start, _pageSizeBytes, _pageSizeBytes);
 
     private static void WriteLeafCells(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, int prefixLength)
     {
@@ -136,10 +136,10 @@ internal sealed unsafe class NodePageBuilder : IDisposable
         foreach (ref readonly TreeNodeEntry entry in entries[firstKeyIndex..])
         {
             if (entry.IsLongKey)
-                sharedLength = Math.Min(sharedLength, entry.InlineLength - NodePage.LongKeySuffixBytesMin);
+                sharedLength = Math.Min(sharedLength, entry.InlineKeyLength - NodePage.LongKeySuffixBytesMin);
         }
         return sharedLength;
     }
 
-    public void Dispose() => NativeMemory.Free(_scratch);
+    public void Dispose() => NativeMemory.Free(_scratchPages);
 }

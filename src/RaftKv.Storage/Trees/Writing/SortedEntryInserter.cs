@@ -6,48 +6,48 @@ namespace RaftKv.Storage.Trees;
 /// Inserts new entries in key order, several leaves' worth at a time, so that each leaf is found and built only once. If they do not fit, the entries
 /// after the insertion point move to their own leaf.
 /// </summary>
-internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder builder, TreePath path, TreeNodeSplitter splitter)
+internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder builder, WritableTreePath path, TreeNodeSplitter splitter)
 {
     // The minimum number of entries for a bulk insert. Fewer entries are faster to insert one by one.
-    private const int BulkEntriesMin = 4;
+    private const int BulkInsertEntriesMin = 4;
 
     // The longest prefix that a page can always use, even with long keys.
     private const int LongKeyPrefixBytesMax = TreeLimits.LongKeyInlineBytesMin - NodePage.LongKeySuffixBytesMin;
 
-    private readonly TreeNodeEntry[] _entries = builder.Entries;
+    private readonly TreeNodeEntry[] _entries = builder.ScratchEntries;
     private int[] _insertIndexes = [];
     private TreeNodeEntry[] _mergedEntries = [];
 
     /// <summary>
     /// Inserts the first entries into the path's leaf, where the first entry belongs, and into new leaves after it. Returns how many it inserted.
     /// </summary>
-    public int Put(ReadOnlySpan<TreeNodeEntry> newEntries)
+    public int InsertLeadingEntries(ReadOnlySpan<TreeNodeEntry> newEntries)
     {
-        NodePage leaf = path.Page(path.Depth);
-        int index = leaf.LowerBound(newEntries[0].Suffix, path.File, out bool exists);
+        NodePage leaf = path.PageAt(path.LeafDepth);
+        int index = leaf.LowerBound(newEntries[0].InlineKeySuffix, path.File, out bool exists);
         Invariant.Check(!exists);
         int count = CountBeforeNextKey(leaf, index, newEntries);
-        if (count >= BulkEntriesMin)
+        if (count >= BulkInsertEntriesMin)
             return PutInBulk(leaf, index, newEntries[..count]);
-        if (index > 0 && newEntries.Length >= BulkEntriesMin && Merge(leaf, newEntries) is > 0 and int mergedCount)
+        if (index > 0 && newEntries.Length >= BulkInsertEntriesMin && MergeIntoLeaf(leaf, newEntries) is > 0 and int mergedCount)
             return mergedCount;
-        UpdateSummaries(newEntries[..1]);
-        splitter.Insert(path.Depth, index, newEntries[..1]);
+        UpdateSubtreeSummaries(newEntries[..1]);
+        splitter.Insert(path.LeafDepth, index, newEntries[..1]);
         return 1;
     }
 
     // Counts the new entries that sort before the next existing entry, or before the next leaf.
     private int CountBeforeNextKey(NodePage leaf, int index, ReadOnlySpan<TreeNodeEntry> newEntries)
     {
-        ReadOnlySpan<byte> nextKey = index < leaf.Count ? leaf.Key(index, path.File) : path.NextSeparator();
-        if (nextKey.IsEmpty || newEntries[^1].Suffix.SequenceCompareTo(nextKey) < 0)
+        ReadOnlySpan<byte> nextKey = index < leaf.CellCount ? leaf.Key(index, path.File) : path.GetNextLeafSeparator();
+        if (nextKey.IsEmpty || newEntries[^1].InlineKeySuffix.SequenceCompareTo(nextKey) < 0)
             return newEntries.Length;
         int low = 1;
         int high = newEntries.Length - 1;
         while (low < high)
         {
             int middle = (low + high) >>> 1;
-            if (newEntries[middle].Suffix.SequenceCompareTo(nextKey) < 0)
+            if (newEntries[middle].InlineKeySuffix.SequenceCompareTo(nextKey) < 0)
                 low = middle + 1;
             else
                 high = middle;
@@ -68,10 +68,10 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         int end = PackIntoPages(
             index, newEntries[..Math.Min(newEntries.Length, _entries.Length - existingCount)], splitPoints[..(pagesMax + 1)], out int fullPages);
         int count = end - index;
-        UpdateSummaries(newEntries[..count]);
+        UpdateSubtreeSummaries(newEntries[..count]);
         tail.CopyTo(_entries.AsSpan(end));
         ReadOnlySpan<TreeNodeEntry> allEntries = _entries.AsSpan(0, end + tailCount);
-        if (fullPages == 0 && NodePageBuilder.Measure(allEntries, isLeaf: true) <= pageSizeBytes)
+        if (fullPages == 0 && NodePageBuilder.MeasurePageBytes(allEntries, isLeaf: true) <= pageSizeBytes)
         {
             builder.Build(leaf, allEntries, leaf.PageNumber, 0, path.Transaction.Id);
             return count;
@@ -80,21 +80,21 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         splitPoints[pagesMax] = end;
         if (tailCount > 0)
             splitPoints[++pagesMax] = allEntries.Length;
-        splitter.Distribute(path.Depth, allEntries, splitPoints[..(pagesMax + 1)], fullPages);
+        splitter.DistributeAcrossPages(path.LeafDepth, allEntries, splitPoints[..(pagesMax + 1)], fullPages);
         return count;
     }
 
     // Merges new entries into the leaf if they sort between its first and last key, and so share its prefix. Returns 0 if there are too few. It
     // merges at most one page of entries, so the result fits in three pages.
-    private int Merge(NodePage leaf, ReadOnlySpan<TreeNodeEntry> newEntries)
+    private int MergeIntoLeaf(NodePage leaf, ReadOnlySpan<TreeNodeEntry> newEntries)
     {
         int count = FindInsertIndexes(leaf, newEntries);
-        if (count < BulkEntriesMin)
+        if (count < BulkInsertEntriesMin)
             return 0;
         if (_mergedEntries.Length == 0)
             _mergedEntries = new TreeNodeEntry[_entries.Length];
         int length = 0;
-        for (int existingIndex = 0, newEntryIndex = 0; existingIndex < leaf.Count; existingIndex++)
+        for (int existingIndex = 0, newEntryIndex = 0; existingIndex < leaf.CellCount; existingIndex++)
         {
             // Long keys limit a page's prefix, which this path does not handle.
             if (leaf.IsLongKey(existingIndex))
@@ -107,12 +107,12 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         splitPoints.Clear();
         if (PackIntoPages(0, _mergedEntries.AsSpan(0, length), splitPoints, out int fullPages) < length)
             return 0;
-        UpdateSummaries(newEntries[..count]);
+        UpdateSubtreeSummaries(newEntries[..count]);
         splitPoints[fullPages + 1] = length;
         if (fullPages == 0)
             builder.Build(leaf, _entries.AsSpan(0, length), leaf.PageNumber, 0, path.Transaction.Id);
         else
-            splitter.Distribute(path.Depth, _entries.AsSpan(0, length), splitPoints[..(fullPages + 2)], fullPages: 0);
+            splitter.DistributeAcrossPages(path.LeafDepth, _entries.AsSpan(0, length), splitPoints[..(fullPages + 2)], fullPages: 0);
         return count;
     }
 
@@ -123,10 +123,10 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         int count = 0;
         for (int bytes = NodePage.HeaderBytes; count < newEntries.Length; count++)
         {
-            int insertIndex = leaf.LowerBound(newEntries[count].Suffix, path.File, out bool exists);
+            int insertIndex = leaf.LowerBound(newEntries[count].InlineKeySuffix, path.File, out bool exists);
             Invariant.Check(!exists);
-            bytes += SizeOf(newEntries[count]) - leaf.PrefixLength;
-            if (insertIndex == leaf.Count || bytes > pageSizeBytes)
+            bytes += EntryBytesInLeaf(newEntries[count]) - leaf.PrefixLength;
+            if (insertIndex == leaf.CellCount || bytes > pageSizeBytes)
                 break;
             _insertIndexes[count] = insertIndex;
         }
@@ -141,13 +141,13 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         int bytes = NodePage.HeaderBytes;
         foreach (ref readonly TreeNodeEntry entry in _entries.AsSpan(0, writeIndex))
         {
-            bytes += SizeOf(entry);
+            bytes += EntryBytesInLeaf(entry);
             prefixBytesMax = entry.IsLongKey ? LongKeyPrefixBytesMax : prefixBytesMax;
         }
         foreach (ref readonly TreeNodeEntry entry in newEntries)
         {
             int firstIndexOnPage = splitPoints[fullPages];
-            bytes += SizeOf(entry);
+            bytes += EntryBytesInLeaf(entry);
             // A page's common prefix is stored only once.
             if (bytes > pageSizeBytes && writeIndex > firstIndexOnPage
                 && bytes - Math.Min(prefixBytesMax,
@@ -156,7 +156,7 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
                 if (fullPages + 2 == splitPoints.Length)
                     return writeIndex;
                 splitPoints[++fullPages] = writeIndex;
-                bytes = NodePage.HeaderBytes + SizeOf(entry);
+                bytes = NodePage.HeaderBytes + EntryBytesInLeaf(entry);
                 prefixBytesMax = int.MaxValue;
             }
             _entries[writeIndex++] = entry;
@@ -164,17 +164,17 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         return writeIndex;
     }
 
-    private static int SizeOf(in TreeNodeEntry entry) =>
+    private static int EntryBytesInLeaf(in TreeNodeEntry entry) =>
         NodePage.SlotBytes + NodePage.LeafCellHeaderBytes + entry.StoredKeyLength(0) + entry.PayloadLength;
 
-    private void UpdateSummaries(ReadOnlySpan<TreeNodeEntry> newEntries)
+    private void UpdateSubtreeSummaries(ReadOnlySpan<TreeNodeEntry> newEntries)
     {
         path.AdjustEntryCounts(newEntries.Length);
         foreach (ref readonly TreeNodeEntry entry in newEntries)
         {
-            if ((entry.ValueLengthAndFlag & NodePage.OverflowFlag) != 0)
+            if ((entry.ValueLengthAndFlag & NodePage.ValueOverflowFlag) != 0)
             {
-                path.MarkHasOverflow(path.Depth);
+                path.MarkHasOverflow(path.LeafDepth);
                 return;
             }
         }

@@ -14,14 +14,14 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     private readonly int _treeId;
     private readonly int _pageSizeBytes;
     private readonly NodePageBuilder _builder;
-    private readonly List<BulkLoadPageBuffer> _levels = [];
+    private readonly List<BulkLoadPageBuffer> _openPagesByLevel = [];
     private readonly PageWriteCoalescer _writeCoalescer;
     private readonly byte[] _lastKey = new byte[TreeLimits.KeyBytesMax];
     private int _lastKeyLength;
     private (byte[] Key, byte[] Run) _leafSeparator = ([], []);    // the separator between the open leaf and the previous leaf
-    private ClosedPage _lastClosed;
+    private ClosedPage _lastClosedPage;
 
-    private readonly record struct ClosedPage(PagePointer Page, long Summary, byte[] Key, byte[] KeyOverflow);
+    private readonly record struct ClosedPage(PagePointer Page, long SubtreeSummary, byte[] Key, byte[] KeyOverflow);
 
     public TreeBulkLoader(PageManager pageManager, TreeTransaction transaction, int treeId)
     {
@@ -35,7 +35,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     }
 
     /// <summary>Entries added so far.</summary>
-    public long Count { get; private set; }
+    public long EntryCount { get; private set; }
 
     /// <summary>The last key added.</summary>
     public ReadOnlySpan<byte> LastKey => _lastKey.AsSpan(0, _lastKeyLength);
@@ -46,12 +46,12 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     /// </summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow, bool beginsLeaf = false)
     {
-        Invariant.Check(Count == 0 || key.SequenceCompareTo(LastKey) > 0);
+        Invariant.Check(EntryCount == 0 || key.SequenceCompareTo(LastKey) > 0);
         Span<byte> overflowReference = stackalloc byte[OverflowReference.SizeBytes];
         ReadOnlySpan<byte> inlineKey = SplitLongKey(key, ref overflowReference);
-        int lengthAndFlag = value.Length | (isOverflow ? NodePage.OverflowFlag : 0);
+        int lengthAndFlag = value.Length | (isOverflow ? NodePage.ValueOverflowFlag : 0);
         BulkLoadPageBuffer leaf = GetLevelBuffer(0);
-        if ((beginsLeaf && Count > 0) || !leaf.TryAdd(inlineKey, overflowReference, value, lengthAndFlag))
+        if ((beginsLeaf && EntryCount > 0) || !leaf.TryAdd(inlineKey, overflowReference, value, lengthAndFlag))
         {
             ClosePage(0);
             StartNextLeaf(key);
@@ -59,24 +59,24 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         }
         key.CopyTo(_lastKey);
         _lastKeyLength = key.Length;
-        Count++;
+        EntryCount++;
     }
 
     /// <summary>Closes the open pages, and sets the tree's root in the transaction.</summary>
     public void Complete()
     {
-        if (Count == 0)
+        if (EntryCount == 0)
             return;
         PagePointer root = default;
-        for (int level = 0; level < _levels.Count; level++)
+        for (int level = 0; level < _openPagesByLevel.Count; level++)
         {
             ClosePage(level);
-            root = _lastClosed.Page;
-            if (level + 1 < _levels.Count)
+            root = _lastClosedPage.Page;
+            if (level + 1 < _openPagesByLevel.Count)
                 AddClosedPageToParent(level);
         }
-        _writeCoalescer.Write();
-        _transaction.Trees[_treeId] = new TreeRoot(root, Count);
+        _writeCoalescer.WriteStagedPages();
+        _transaction.Trees[_treeId] = new TreeRoot(root, EntryCount);
     }
 
     // Returns the inline part of a key, and writes any remainder to an overflow run. The reference is empty if there is no remainder.
@@ -94,9 +94,9 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
 
     private BulkLoadPageBuffer GetLevelBuffer(int level)
     {
-        while (_levels.Count <= level)
-            _levels.Add(new BulkLoadPageBuffer(_levels.Count, _pageSizeBytes));
-        return _levels[level];
+        while (_openPagesByLevel.Count <= level)
+            _openPagesByLevel.Add(new BulkLoadPageBuffer(_openPagesByLevel.Count, _pageSizeBytes));
+        return _openPagesByLevel[level];
     }
 
     // Adds the closed leaf to its branch, and computes the shortest separator for the next leaf.
@@ -112,9 +112,9 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
 
     private void AddClosedPageToParent(int level)
     {
-        ClosedPage closedPage = _lastClosed;
+        ClosedPage closedPage = _lastClosedPage;
         byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
-        NodePageBuilder.WriteChild(payload, closedPage.Page, closedPage.Summary);
+        NodePageBuilder.WriteChildPayload(payload, closedPage.Page, closedPage.SubtreeSummary);
         var child = new ReadOnlySpan<byte>(payload, NodePage.BranchCellHeaderBytes);
         BulkLoadPageBuffer branch = GetLevelBuffer(level + 1);
         if (branch.TryAdd(closedPage.Key, closedPage.KeyOverflow, child, 0))
@@ -126,7 +126,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
 
     private void ClosePage(int level)
     {
-        BulkLoadPageBuffer openPage = _levels[level];
+        BulkLoadPageBuffer openPage = _openPagesByLevel[level];
         _pageManager.SpaceAllocator.EnsureSpace(1, fromReserve: false);
         uint page = _pageManager.FreeList.TakePage();
         _transaction.CreatedPages.Add(page);
@@ -134,7 +134,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         _builder.Build(stagedPage, openPage.Entries, page, level, _transaction.Id);
         var pointer = new PagePointer(page, PageChecksum.Compute(new ReadOnlySpan<byte>(stagedPage.Start, _pageSizeBytes)));
         (byte[] key, byte[] overflow) = level == 0 ? _leafSeparator : KeyOf(openPage.First);
-        _lastClosed = new ClosedPage(pointer, stagedPage.ComputeSubtreeSummary(), key, overflow);
+        _lastClosedPage = new ClosedPage(pointer, stagedPage.ComputeSubtreeSummary(), key, overflow);
         openPage.Clear();
     }
 
@@ -143,12 +143,12 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         var storedKey = new byte[entry.StoredKeyLength(0)];
         fixed (byte* keyPointer = storedKey)
             entry.CopyStoredKey(0, keyPointer);
-        return (storedKey[..entry.InlineLength], storedKey[entry.InlineLength..]);
+        return (storedKey[..entry.InlineKeyLength], storedKey[entry.InlineKeyLength..]);
     }
 
     public void Dispose()
     {
-        foreach (BulkLoadPageBuffer level in _levels)
+        foreach (BulkLoadPageBuffer level in _openPagesByLevel)
             level.Dispose();
         _builder.Dispose();
         _writeCoalescer.Dispose();

@@ -6,21 +6,21 @@ namespace RaftKv.Storage.Trees;
 /// <summary>Points to one key and its payload, in a page or in the caller's memory. Used while pages are rebuilt.</summary>
 internal readonly unsafe struct TreeNodeEntry
 {
-    private readonly byte* _prefix;
-    private readonly byte* _suffix;
-    private readonly byte* _overflow;
+    private readonly byte* _keyPrefix;
+    private readonly byte* _keySuffix;
+    private readonly byte* _keyOverflowReference;
     private readonly byte* _payload;
-    private readonly int _prefixLength;
-    private readonly int _suffixLength;
+    private readonly int _keyPrefixLength;
+    private readonly int _keySuffixLength;
 
     private TreeNodeEntry(
         byte* prefix, int prefixLength, byte* suffix, int suffixLength, byte* overflow, byte* payload, int payloadLength, int lengthAndFlag)
     {
-        _prefix = prefix;
-        _prefixLength = prefixLength;
-        _suffix = suffix;
-        _suffixLength = suffixLength;
-        _overflow = overflow;
+        _keyPrefix = prefix;
+        _keyPrefixLength = prefixLength;
+        _keySuffix = suffix;
+        _keySuffixLength = suffixLength;
+        _keyOverflowReference = overflow;
         _payload = payload;
         PayloadLength = payloadLength;
         ValueLengthAndFlag = lengthAndFlag;
@@ -33,13 +33,13 @@ internal readonly unsafe struct TreeNodeEntry
     public int ValueLengthAndFlag { get; }
 
     /// <summary>Bytes of the key that are in the cell or its page's prefix: all of it, or the beginning of a long one.</summary>
-    public int InlineLength => _prefixLength + _suffixLength;
+    public int InlineKeyLength => _keyPrefixLength + _keySuffixLength;
 
     /// <summary>Whether the key continues in an overflow run.</summary>
-    public bool IsLongKey => _overflow != null;
+    public bool IsLongKey => _keyOverflowReference != null;
 
     /// <summary>The inline part of the key after the page's prefix. For a short key created from bytes, this is the whole key.</summary>
-    public ReadOnlySpan<byte> Suffix => new(_suffix, _suffixLength);
+    public ReadOnlySpan<byte> InlineKeySuffix => new(_keySuffix, _keySuffixLength);
 
     public ReadOnlySpan<byte> Payload => new(_payload, PayloadLength);
 
@@ -48,7 +48,7 @@ internal readonly unsafe struct TreeNodeEntry
     {
         byte* cell = page.Start + page.CellOffset(index);
         byte* suffix = cell + page.CellHeaderBytes;
-        int suffixLength = page.SuffixLength(index);
+        int suffixLength = page.InlineKeySuffixLength(index);
         byte* overflow = page.IsLongKey(index) ? suffix + suffixLength : null;
         if (!page.IsLeaf)
         {
@@ -59,7 +59,8 @@ internal readonly unsafe struct TreeNodeEntry
         int lengthAndFlag = page.ValueLengthAndFlag(index);
         byte* value = suffix + suffixLength + (overflow == null ? 0 : OverflowReference.SizeBytes);
         return new TreeNodeEntry(page.Start
-            + page.PrefixOffset, page.PrefixLength, suffix, suffixLength, overflow, value, lengthAndFlag & ~NodePage.OverflowFlag, lengthAndFlag);
+            + page.PrefixOffset, page.PrefixLength, suffix, suffixLength, overflow, value, lengthAndFlag & ~NodePage.ValueOverflowFlag,
+            lengthAndFlag);
     }
 
     /// <summary>Creates an entry from pinned bytes. For a long key, <paramref name="overflow"/> points to its run reference.</summary>
@@ -68,17 +69,18 @@ internal readonly unsafe struct TreeNodeEntry
 
     /// <summary>Returns an entry with this entry's child and another entry's key.</summary>
     public TreeNodeEntry WithKey(in TreeNodeEntry key)
-        => new(key._prefix, key._prefixLength, key._suffix, key._suffixLength, key._overflow, _payload, PayloadLength, ValueLengthAndFlag);
+        => new(key._keyPrefix, key._keyPrefixLength, key._keySuffix, key._keySuffixLength, key._keyOverflowReference, _payload, PayloadLength,
+            ValueLengthAndFlag);
 
     /// <summary>Bytes that the key takes in the cell of a page whose prefix has <paramref name="prefixLength"/> bytes.</summary>
-    public int StoredKeyLength(int prefixLength) => InlineLength - prefixLength + (IsLongKey ? OverflowReference.SizeBytes : 0);
+    public int StoredKeyLength(int prefixLength) => InlineKeyLength - prefixLength + (IsLongKey ? OverflowReference.SizeBytes : 0);
 
     /// <summary>Copies the first bytes of the key.</summary>
     public void CopyKey(byte* destination, int length)
     {
-        int bytesFromPrefix = Math.Min(length, _prefixLength);
-        Buffer.MemoryCopy(_prefix, destination, bytesFromPrefix, bytesFromPrefix);
-        Buffer.MemoryCopy(_suffix, destination + bytesFromPrefix, length - bytesFromPrefix, length - bytesFromPrefix);
+        int bytesFromPrefix = Math.Min(length, _keyPrefixLength);
+        Buffer.MemoryCopy(_keyPrefix, destination, bytesFromPrefix, bytesFromPrefix);
+        Buffer.MemoryCopy(_keySuffix, destination + bytesFromPrefix, length - bytesFromPrefix, length - bytesFromPrefix);
     }
 
     /// <summary>Copies the key's inline bytes from offset <paramref name="bytesToSkip"/>, and its run reference.</summary>
@@ -88,53 +90,55 @@ internal readonly unsafe struct TreeNodeEntry
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> CopyStoredKey(int bytesToSkip, byte* destination)
     {
-        if (bytesToSkip < _prefixLength || IsLongKey)
+        if (bytesToSkip < _keyPrefixLength || IsLongKey)
         {
-            CopyStoredParts(bytesToSkip, destination);
-            return new ReadOnlySpan<byte>(destination, InlineLength - bytesToSkip);
+            CopyStoredKeyParts(bytesToSkip, destination);
+            return new ReadOnlySpan<byte>(destination, InlineKeyLength - bytesToSkip);
         }
-        SmallMemoryCopier.Copy(_suffix + bytesToSkip - _prefixLength, destination, InlineLength - bytesToSkip);
-        return new ReadOnlySpan<byte>(_suffix + bytesToSkip - _prefixLength, InlineLength - bytesToSkip);
+        SmallMemoryCopier.Copy(_keySuffix + bytesToSkip - _keyPrefixLength, destination, InlineKeyLength - bytesToSkip);
+        return new ReadOnlySpan<byte>(_keySuffix + bytesToSkip - _keyPrefixLength, InlineKeyLength - bytesToSkip);
     }
 
     /// <summary>Copies the payload.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void CopyPayload(byte* destination) => SmallMemoryCopier.Copy(_payload, destination, PayloadLength);
 
-    private void CopyStoredParts(int bytesToSkip, byte* destination)
+    private void CopyStoredKeyParts(int bytesToSkip, byte* destination)
     {
-        int bytesFromPrefix = Math.Max(0, _prefixLength - bytesToSkip);
-        int suffixBytesToSkip = Math.Max(0, bytesToSkip - _prefixLength);
-        Buffer.MemoryCopy(_prefix + bytesToSkip, destination, bytesFromPrefix, bytesFromPrefix);
+        int bytesFromPrefix = Math.Max(0, _keyPrefixLength - bytesToSkip);
+        int suffixBytesToSkip = Math.Max(0, bytesToSkip - _keyPrefixLength);
+        Buffer.MemoryCopy(_keyPrefix + bytesToSkip, destination, bytesFromPrefix, bytesFromPrefix);
         Buffer.MemoryCopy(
-            _suffix + suffixBytesToSkip, destination + bytesFromPrefix, _suffixLength - suffixBytesToSkip, _suffixLength - suffixBytesToSkip);
+            _keySuffix + suffixBytesToSkip, destination + bytesFromPrefix, _keySuffixLength - suffixBytesToSkip,
+            _keySuffixLength - suffixBytesToSkip);
         if (IsLongKey)
-            Buffer.MemoryCopy(_overflow, destination + InlineLength - bytesToSkip, OverflowReference.SizeBytes, OverflowReference.SizeBytes);
+            Buffer.MemoryCopy(
+                _keyOverflowReference, destination + InlineKeyLength - bytesToSkip, OverflowReference.SizeBytes, OverflowReference.SizeBytes);
     }
 
     /// <summary>The whole key, read from its run when it is long.</summary>
     public byte[] CopyWholeKey(PageFile file)
     {
         OverflowReference overflow = IsLongKey
-            ? OverflowReference.ReadFromEnd(new ReadOnlySpan<byte>(_overflow, OverflowReference.SizeBytes))
+            ? OverflowReference.ReadFromEnd(new ReadOnlySpan<byte>(_keyOverflowReference, OverflowReference.SizeBytes))
             : default;
-        var key = new byte[InlineLength + overflow.Length];
+        var key = new byte[InlineKeyLength + overflow.Length];
         fixed (byte* keyPointer = key)
-            CopyKey(keyPointer, InlineLength);
+            CopyKey(keyPointer, InlineKeyLength);
         if (IsLongKey)
-            file.ReadOverflow(overflow, key.AsSpan(InlineLength));
+            file.ReadOverflow(overflow, key.AsSpan(InlineKeyLength));
         return key;
     }
 
-    public byte KeyByte(int index) => index < _prefixLength ? _prefix[index] : _suffix[index - _prefixLength];
+    public byte KeyByte(int index) => index < _keyPrefixLength ? _keyPrefix[index] : _keySuffix[index - _keyPrefixLength];
 
     /// <summary>Returns the length of the common prefix of two keys' inline parts.</summary>
     public static int CommonPrefixLength(in TreeNodeEntry left, in TreeNodeEntry right)
     {
-        if ((left._prefixLength | right._prefixLength) == 0)
-            return left.Suffix.CommonPrefixLength(right.Suffix);
-        int shorterLength = Math.Min(left.InlineLength, right.InlineLength);
-        int start = left._prefix == right._prefix ? Math.Min(shorterLength, Math.Min(left._prefixLength, right._prefixLength)) : 0;
+        if ((left._keyPrefixLength | right._keyPrefixLength) == 0)
+            return left.InlineKeySuffix.CommonPrefixLength(right.InlineKeySuffix);
+        int shorterLength = Math.Min(left.InlineKeyLength, right.InlineKeyLength);
+        int start = left._keyPrefix == right._keyPrefix ? Math.Min(shorterLength, Math.Min(left._keyPrefixLength, right._keyPrefixLength)) : 0;
         for (int i = start; i < shorterLength; i++)
         {
             if (left.KeyByte(i) != right.KeyByte(i))

@@ -4,14 +4,14 @@ namespace RaftKv.Storage.Trees;
 
 /// <summary>Rebalances a path after deletions: drops empty pages, merges underfull pages and removes single-child roots.</summary>
 /// <remarks>A page that is less than half full is merged with a sibling if the result is at most seven eighths full.</remarks>
-internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder builder, TreePath path)
+internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder builder, WritableTreePath path)
 {
-    private readonly TreeNodeEntry[] _entries = builder.Entries;
+    private readonly TreeNodeEntry[] _entries = builder.ScratchEntries;
 
     /// <summary>Rebalances from the leaf upward, after an entry was removed from the leaf.</summary>
     public void RebalanceFromLeaf()
     {
-        int depth = path.Depth;
+        int depth = path.LeafDepth;
         while (depth > 0 && TryDropOrMerge(depth))
             depth--;
         if (depth == 0)
@@ -21,7 +21,7 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
     /// <summary>Rebalances the whole path, after any of its pages shrank. Only the root may be empty.</summary>
     public void RebalancePath()
     {
-        for (int depth = path.Depth; depth > 0; depth--)
+        for (int depth = path.LeafDepth; depth > 0; depth--)
             TryDropOrMerge(depth);
         CollapseRoot();
     }
@@ -29,10 +29,10 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
     // Drops or merges one page. Returns true if its parent lost a slot.
     private bool TryDropOrMerge(int depth)
     {
-        NodePage page = path.Page(depth);
-        NodePage parent = path.Page(depth - 1);
-        int index = path.Index(depth - 1);
-        if (page.Count > 0)
+        NodePage page = path.PageAt(depth);
+        NodePage parent = path.PageAt(depth - 1);
+        int index = path.ChildIndexAt(depth - 1);
+        if (page.CellCount > 0)
             return page.UsedBytes(pageSizeBytes) < pageSizeBytes / 2 && TryMerge(page, parent, index);
         path.Transaction.Free(page.PageNumber, page.TransactionId);
         RemoveChild(path.Transaction, parent, index);
@@ -46,7 +46,7 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
     public static void RemoveChild(TreeTransaction transaction, NodePage branch, int index)
     {
         int separatorIndex = Math.Max(index, 1);
-        if (separatorIndex < branch.Count)
+        if (separatorIndex < branch.CellCount)
             transaction.FreeKeyOverflow(branch, separatorIndex);
         branch.Remove(index);
     }
@@ -54,9 +54,9 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
     private void CollapseRoot()
     {
         NodePage page = path.Transaction.Reader.Get(path.Root.Root);
-        while (page.Count == 0 || (!page.IsLeaf && page.Count == 1))
+        while (page.CellCount == 0 || (!page.IsLeaf && page.CellCount == 1))
         {
-            PagePointer newRoot = page.Count == 0 ? PagePointer.None : page.Child(0);
+            PagePointer newRoot = page.CellCount == 0 ? PagePointer.None : page.Child(0);
             path.Transaction.Free(page.PageNumber, page.TransactionId);
             path.Root = path.Root with { Root = newRoot };
             if (newRoot.IsNone)
@@ -66,7 +66,7 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
     }
 
     private bool TryMerge(NodePage page, NodePage parent, int index)
-        => (index + 1 < parent.Count && TryMerge(page, parent, index, index + 1))
+        => (index + 1 < parent.CellCount && TryMerge(page, parent, index, index + 1))
         || (index > 0 && TryMerge(page, parent, index, index - 1));
 
     // Merges a sibling into the page. The result uses the left page's slot in the parent.
@@ -80,7 +80,7 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
         if (!page.IsLeaf)
             _entries[leftEntryCount] = _entries[leftEntryCount].WithKey(TreeNodeEntry.FromPage(parent, leftIndex + 1));
         var entries = new ReadOnlySpan<TreeNodeEntry>(_entries, 0, count);
-        if (NodePageBuilder.Measure(entries, page.IsLeaf) > pageSizeBytes - pageSizeBytes / 8)
+        if (NodePageBuilder.MeasurePageBytes(entries, page.IsLeaf) > pageSizeBytes - pageSizeBytes / 8)
             return false;
         builder.Build(page, entries, page.PageNumber, page.Level, path.Transaction.Id);
         if (!page.IsLeaf)

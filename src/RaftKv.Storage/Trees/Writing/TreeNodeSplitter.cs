@@ -7,22 +7,22 @@ namespace RaftKv.Storage.Trees;
 /// An entry at the very end of a full leaf starts a new leaf, so that ascending loads produce full pages. Any other full leaf first redistributes to
 /// up to two siblings (B*, Knuth 6.2.4). Branches split in the middle.
 /// </remarks>
-internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder builder, TreePath path)
+internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder builder, WritableTreePath path)
 {
     /// <summary>The most pages that one split or redistribution produces.</summary>
     public const int PagesPerSplitMax = 3;
 
     // A sibling takes part in redistribution if a fifth of it is free. With an eighth, pages refill too soon: random puts wrote a third more pages,
     // for a file that was only 2% smaller.
-    private const int FreeSpaceDivisor = 5;
+    private const int SiblingFreeSpaceDivisor = 5;
 
-    private readonly TreeNodeEntry[] _entries = builder.Entries;
+    private readonly TreeNodeEntry[] _entries = builder.ScratchEntries;
     private readonly TreeNodeEntry[] _separators = new TreeNodeEntry[PagesPerSplitMax - 1];
 
     /// <summary>Inserts consecutive entries. There is more than one only when a branch gets new separators.</summary>
     public void Insert(int depth, int index, ReadOnlySpan<TreeNodeEntry> newEntries)
     {
-        NodePage page = path.Page(depth);
+        NodePage page = path.PageAt(depth);
         bool sharesPrefix = page.PrefixLength == 0 || (SharesPrefix(page, newEntries[0]) && SharesPrefix(page, newEntries[^1]));
         if (sharesPrefix && TryInsert(page, index, newEntries))
             return;
@@ -30,9 +30,9 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
         new Span<TreeNodeEntry>(_entries, index, count - index).CopyTo(_entries.AsSpan(index + newEntries.Length));
         newEntries.CopyTo(_entries.AsSpan(index));
         var entries = new ReadOnlySpan<TreeNodeEntry>(_entries, 0, count + newEntries.Length);
-        if (NodePageBuilder.Measure(entries, page.IsLeaf) <= pageSizeBytes)
+        if (NodePageBuilder.MeasurePageBytes(entries, page.IsLeaf) <= pageSizeBytes)
             builder.Build(page, entries, page.PageNumber, page.Level, path.Transaction.Id);
-        else if (index == count || !page.IsLeaf || depth == 0 || !TryRedistribute(depth, entries.Length))
+        else if (index == count || !page.IsLeaf || depth == 0 || !TryRedistributeToSiblings(depth, entries.Length))
             Split(depth, entries, index, newEntries.Length, sharesPrefix);
     }
 
@@ -41,7 +41,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
         int bytes = 0;
         foreach (ref readonly TreeNodeEntry entry in newEntries)
             bytes += CellLength(page, entry) + NodePage.SlotBytes;
-        if (page.GapBytes < bytes)
+        if (page.ContiguousFreeBytes < bytes)
             return false;
         for (int i = 0; i < newEntries.Length; i++)
             Insert(page, index + i, newEntries[i]);
@@ -58,7 +58,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
         byte* keySuffix = page.Start + page.CellsStart - cellLength + page.CellHeaderBytes;
         // The cell can be filled first, because it is in the free space that the shifted slots do not reach.
         entry.CopyStoredKey(prefix, keySuffix);
-        byte* cell = page.Insert(index, new ReadOnlySpan<byte>(keySuffix, entry.InlineLength - prefix), entry.IsLongKey, cellLength);
+        byte* cell = page.Insert(index, new ReadOnlySpan<byte>(keySuffix, entry.InlineKeyLength - prefix), entry.IsLongKey, cellLength);
         if (page.IsLeaf)
             *(ushort*)cell = (ushort)entry.ValueLengthAndFlag;
         byte* payload = page.IsLeaf ? keySuffix + entry.StoredKeyLength(prefix) : cell;
@@ -67,8 +67,8 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
 
     private static bool SharesPrefix(NodePage page, in TreeNodeEntry entry)
     {
-        ReadOnlySpan<byte> prefix = page.Prefix;
-        if (entry.InlineLength < prefix.Length + (entry.IsLongKey ? NodePage.LongKeySuffixBytesMin : 0))
+        ReadOnlySpan<byte> prefix = page.CommonKeyPrefix;
+        if (entry.InlineKeyLength < prefix.Length + (entry.IsLongKey ? NodePage.LongKeySuffixBytesMin : 0))
             return false;
         for (int i = 0; i < prefix.Length; i++)
         {
@@ -80,33 +80,33 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
 
     // Redistributes a full leaf's gathered entries. It prefers an adjacent sibling with room, and then the next sibling beyond that. Otherwise it
     // splits two full leaves into three.
-    private bool TryRedistribute(int depth, int count)
+    private bool TryRedistributeToSiblings(int depth, int count)
     {
-        NodePage parent = path.Page(depth - 1);
-        int index = path.Index(depth - 1);
-        int lastChildIndex = parent.Count - 1;
-        if (index > 0 && HasRoom(parent, index - 1))
-            return TryRedistribute(depth, count, index - 1, 2, 2);
-        if (index < lastChildIndex && HasRoom(parent, index + 1))
-            return TryRedistribute(depth, count, index, 2, 2);
-        if (index > 1 && HasRoom(parent, index - 2))
-            return TryRedistribute(depth, count, index - 2, 3, 3);
-        if (index + 1 < lastChildIndex && HasRoom(parent, index + 2))
-            return TryRedistribute(depth, count, index, 3, 3);
-        return lastChildIndex > 0 && TryRedistribute(depth, count, Math.Max(index - 1, 0), 2, 3);
+        NodePage parent = path.PageAt(depth - 1);
+        int index = path.ChildIndexAt(depth - 1);
+        int lastChildIndex = parent.CellCount - 1;
+        if (index > 0 && SiblingHasRoom(parent, index - 1))
+            return TryRedistributeToSiblings(depth, count, index - 1, 2, 2);
+        if (index < lastChildIndex && SiblingHasRoom(parent, index + 1))
+            return TryRedistributeToSiblings(depth, count, index, 2, 2);
+        if (index > 1 && SiblingHasRoom(parent, index - 2))
+            return TryRedistributeToSiblings(depth, count, index - 2, 3, 3);
+        if (index + 1 < lastChildIndex && SiblingHasRoom(parent, index + 2))
+            return TryRedistributeToSiblings(depth, count, index, 3, 3);
+        return lastChildIndex > 0 && TryRedistributeToSiblings(depth, count, Math.Max(index - 1, 0), 2, 3);
     }
 
-    private bool HasRoom(NodePage parent, int index)
-        => path.Transaction.Reader.Get(parent.Child(index)).UsedBytes(pageSizeBytes) <= pageSizeBytes - pageSizeBytes / FreeSpaceDivisor;
+    private bool SiblingHasRoom(NodePage parent, int index)
+        => path.Transaction.Reader.Get(parent.Child(index)).UsedBytes(pageSizeBytes) <= pageSizeBytes - pageSizeBytes / SiblingFreeSpaceDivisor;
 
-    private bool TryRedistribute(int depth, int count, int firstChildIndex, int oldLeafCount, int newPageCount)
+    private bool TryRedistributeToSiblings(int depth, int count, int firstChildIndex, int oldLeafCount, int newPageCount)
     {
-        NodePage parent = path.Page(depth - 1);
-        int index = path.Index(depth - 1);
+        NodePage parent = path.PageAt(depth - 1);
+        int index = path.ChildIndexAt(depth - 1);
         PageReader reader = path.Transaction.Reader;
         int entryIndex = 0;
         for (int i = firstChildIndex; i < index; i++)
-            entryIndex += reader.Get(parent.Child(i)).Count;
+            entryIndex += reader.Get(parent.Child(i)).CellCount;
         _entries.AsSpan(0, count).CopyTo(_entries.AsSpan(entryIndex));
         int totalEntryCount = 0;
         for (int i = firstChildIndex; i < firstChildIndex + oldLeafCount; i++)
@@ -116,7 +116,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
         ChooseSplitPoints(entries, 0, splitPoints);
         if (AllPagesFit(entries, splitPoints))
         {
-            Distribute(depth, firstChildIndex, oldLeafCount, entries, splitPoints, fullPages: 0);
+            DistributeAcrossPages(depth, firstChildIndex, oldLeafCount, entries, splitPoints, fullPages: 0);
             return true;
         }
         _entries.AsSpan(entryIndex, count).CopyTo(_entries);
@@ -128,7 +128,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
     {
         int totalBytes = 0;
         foreach (ref readonly TreeNodeEntry entry in entries)
-            totalBytes += SizeOf(entry, prefixLength);
+            totalBytes += EntryBytesInPage(entry, prefixLength);
         int newPageCount = splitPoints.Length - 1;
         int entryIndex = 0;
         int bytesBefore = 0;
@@ -140,7 +140,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
             int splitPointMax = entries.Length - (newPageCount - pageIndex);
             for (int size; entryIndex < splitPointMax; entryIndex++, bytesBefore += size)
             {
-                size = SizeOf(entries[entryIndex], prefixLength);
+                size = EntryBytesInPage(entries[entryIndex], prefixLength);
                 if (entryIndex >= splitPointMin && bytesBefore + size / 2 > totalBytes * pageIndex / newPageCount)
                     break;
             }
@@ -148,14 +148,14 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
         }
     }
 
-    private static int SizeOf(in TreeNodeEntry entry, int prefixLength)
+    private static int EntryBytesInPage(in TreeNodeEntry entry, int prefixLength)
         => NodePage.SlotBytes + Math.Max(0, entry.StoredKeyLength(prefixLength)) + entry.PayloadLength;
 
     private bool AllPagesFit(ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints)
     {
         for (int pageIndex = 0; pageIndex + 1 < splitPoints.Length; pageIndex++)
         {
-            if (NodePageBuilder.Measure(entries[splitPoints[pageIndex]..splitPoints[pageIndex + 1]], true) > pageSizeBytes)
+            if (NodePageBuilder.MeasurePageBytes(entries[splitPoints[pageIndex]..splitPoints[pageIndex + 1]], true) > pageSizeBytes)
                 return false;
         }
         return true;
@@ -163,7 +163,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
 
     private void Split(int depth, ReadOnlySpan<TreeNodeEntry> entries, int index, int newEntryCount, bool sharesPrefix)
     {
-        NodePage page = path.Page(depth);
+        NodePage page = path.PageAt(depth);
         Span<int> splitPoints = stackalloc int[PagesPerSplitMax + 1];
         int newPageCount = 0;
         if (!sharesPrefix)
@@ -186,7 +186,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
             newPageCount = 1;
         }
         splitPoints[++newPageCount] = entries.Length;
-        Distribute(depth, entries, splitPoints[..(newPageCount + 1)], fullPages: 0);
+        DistributeAcrossPages(depth, entries, splitPoints[..(newPageCount + 1)], fullPages: 0);
     }
 
     /// <summary>Splits a page of the path into several pages.</summary>
@@ -194,12 +194,12 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
     /// <param name="entries">The entries to distribute.</param>
     /// <param name="splitPoints">The first entry of each page, followed by the entry count.</param>
     /// <param name="fullPages">How many leading pages are full and unlikely to change.</param>
-    public void Distribute(int depth, ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints, int fullPages)
+    public void DistributeAcrossPages(int depth, ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints, int fullPages)
     {
         if (depth == 0)
-            path.GrowRoot();
+            path.AddRootLevel();
         depth = Math.Max(depth, 1);
-        Distribute(depth, path.Index(depth - 1), 1, entries, splitPoints, fullPages);
+        DistributeAcrossPages(depth, path.ChildIndexAt(depth - 1), 1, entries, splitPoints, fullPages);
     }
 
     private static void AddSplitPoint(Span<int> splitPoints, ref int newPageCount, int entryIndex)
@@ -209,11 +209,11 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
     }
 
     /// <summary>Rebuilds consecutive children of the path's page above a depth, and adds or frees pages until each piece has one.</summary>
-    public void Distribute(
+    public void DistributeAcrossPages(
         int depth, int firstChildIndex, int oldPageCount, ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints, int fullPages)
     {
         TreeTransaction transaction = path.Transaction;
-        NodePage parent = path.Page(depth - 1);
+        NodePage parent = path.PageAt(depth - 1);
         int level = parent.Level - 1;
         int newPageCount = splitPoints.Length - 1;
         int keyCapacity = TreeLimits.CellBytesMax(pageSizeBytes) + OverflowReference.SizeBytes;
@@ -228,17 +228,17 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
             if (oldPage.IsNone)
                 transaction.NewPage(out pointer);
             else
-                pointer = transaction.Replace(oldPage);
+                pointer = transaction.ReuseOrAllocateReplacement(oldPage);
             if (level > 0)
-                transaction.BranchesNeedingChecksums.Add(pointer.Page);
+                transaction.BranchesNeedingChecksums.Add(pointer.PageNumber);
             if (pageIndex < fullPages)
-                transaction.MarkLeafFull(pointer.Page);
-            isInScratch[pageIndex] = pointer.Page == oldPage.Page;
+                transaction.MarkLeafFull(pointer.PageNumber);
+            isInScratch[pageIndex] = pointer.PageNumber == oldPage.PageNumber;
             NodePage builtPage = isInScratch[pageIndex]
-                ? builder.BuildInScratch(pageIndex, pageEntries, pointer.Page, level, transaction.Id)
-                : builder.Write(transaction.Reader.Get(pointer), pageEntries, pointer.Page, level, transaction.Id);
+                ? builder.BuildInScratch(pageIndex, pageEntries, pointer.PageNumber, level, transaction.Id)
+                : builder.BuildInSeparatePage(transaction.Reader.Get(pointer), pageEntries, pointer.PageNumber, level, transaction.Id);
             byte* payload = payloads + pageIndex * NodePage.BranchCellHeaderBytes;
-            NodePageBuilder.WriteChild(payload, pointer, builtPage.ComputeSubtreeSummary());
+            NodePageBuilder.WriteChildPayload(payload, pointer, builtPage.ComputeSubtreeSummary());
             if (pageIndex > 0)
                 _separators[pageIndex - 1] = CreateSeparator(
                     entries[splitPoints[pageIndex] - 1], pageEntries[0], level, keys + pageIndex * keyCapacity, payload);
@@ -250,7 +250,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
                 builder.CopyFromScratch(pageIndex, transaction.Reader.Get(*(PagePointer*)(payloads + pageIndex * NodePage.BranchCellHeaderBytes)));
         }
         for (int i = newPageCount; i < oldPageCount; i++)
-            transaction.Free(parent.Child(firstChildIndex + i).Page, transaction.Reader.Get(parent.Child(firstChildIndex + i)).TransactionId);
+            transaction.Free(parent.Child(firstChildIndex + i).PageNumber, transaction.Reader.Get(parent.Child(firstChildIndex + i)).TransactionId);
         parent.SetChild(firstChildIndex, *(PagePointer*)payloads);
         parent.SetSubtreeSummary(firstChildIndex, *(long*)(payloads + sizeof(PagePointer)));
         for (int i = 1; i < oldPageCount; i++)
@@ -275,11 +275,11 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
         if (level > 0 || path.TreeId == MetaPage.FragmentTreeId)
         {
             right.CopyStoredKey(0, key);
-            return TreeNodeEntry.FromBytes(key, right.InlineLength, right.IsLongKey ? key + right.InlineLength : null, payload,
+            return TreeNodeEntry.FromBytes(key, right.InlineKeyLength, right.IsLongKey ? key + right.InlineKeyLength : null, payload,
                 NodePage.BranchCellHeaderBytes, 0);
         }
         int sharedLength = TreeNodeEntry.CommonPrefixLength(left, right);
-        bool differsInline = sharedLength < right.InlineLength && (sharedLength < left.InlineLength || !left.IsLongKey);
+        bool differsInline = sharedLength < right.InlineKeyLength && (sharedLength < left.InlineKeyLength || !left.IsLongKey);
         if (!differsInline || sharedLength >= TreeLimits.InlineKeyBytesMax(pageSizeBytes))
             return CreateLongSeparator(left.CopyWholeKey(path.File), right.CopyWholeKey(path.File), key, payload);
         right.CopyKey(key, sharedLength + 1);

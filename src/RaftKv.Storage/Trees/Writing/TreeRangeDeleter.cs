@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Trees;
 /// Deletes a range of keys from a tree. Subtrees inside the range are dropped whole, and their leaves are read only if they reference overflow runs.
 /// The pages at the two edges are then merged with their siblings.
 /// </summary>
-internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, TreeNodeMerger merger)
+internal sealed class TreeRangeDeleter(NodePageBuilder builder, WritableTreePath path, TreeNodeMerger merger)
 {
     // Two rounds are needed, because the edges' parents may have to merge before their children can.
     private const int RebalanceRounds = 2;
@@ -26,13 +26,13 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
             return 0;
         transaction.Reader.Pin();
         PagePointer pointer = originalRoot.Root;
-        Remove(ref pointer, new Bounds(from, false, to, isUnbounded));
+        RemoveFromSubtree(ref pointer, new KeyRangeBounds(from, false, to, isUnbounded));
         ref TreeRoot root = ref transaction.Trees[treeId];
         NodePage page = transaction.Reader.Get(pointer);
-        root = new TreeRoot(pointer, page.EntryCount());
-        if (page.Count == 0)
+        root = new TreeRoot(pointer, page.CountLeafEntries());
+        if (page.CellCount == 0)
         {
-            transaction.Free(pointer.Page, page.TransactionId);
+            transaction.Free(pointer.PageNumber, page.TransactionId);
             root = default;
         }
         for (int round = 0; round < RebalanceRounds && !root.Root.IsNone; round++)
@@ -44,11 +44,11 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
             path.Descend(transaction, treeId, to);
             merger.RebalancePath();
         }
-        return originalRoot.Count - root.Count;
+        return originalRoot.EntryCount - root.EntryCount;
     }
 
     // The bounds of the range within a page. An open bound means that the range continues in the sibling.
-    private readonly ref struct Bounds(ReadOnlySpan<byte> from, bool isUnboundedLeft, ReadOnlySpan<byte> to, bool isUnboundedRight)
+    private readonly ref struct KeyRangeBounds(ReadOnlySpan<byte> from, bool isUnboundedLeft, ReadOnlySpan<byte> to, bool isUnboundedRight)
     {
         public ReadOnlySpan<byte> From { get; } = from;
 
@@ -60,18 +60,18 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
     }
 
     // Removes the range from a subtree, and leaves its root page writable and possibly empty. No page address is kept across a pin.
-    private void Remove(ref PagePointer pointer, Bounds bounds)
+    private void RemoveFromSubtree(ref PagePointer pointer, KeyRangeBounds bounds)
     {
         NodePage page = _transaction.MakeWritable(ref pointer);
         PageFile file = _transaction.Reader.File;
         if (page.IsLeaf)
         {
             RemoveEntries(page, bounds.IsUnboundedLeft ? 0 : page.LowerBound(bounds.From, file, out _),
-                bounds.IsUnboundedRight ? page.Count : page.LowerBound(bounds.To, file, out _));
+                bounds.IsUnboundedRight ? page.CellCount : page.LowerBound(bounds.To, file, out _));
             return;
         }
-        int firstChildIndex = bounds.IsUnboundedLeft ? -1 : page.FindChild(bounds.From, file);
-        int lastChildIndex = bounds.IsUnboundedRight ? page.Count : page.FindChild(bounds.To, file);
+        int firstChildIndex = bounds.IsUnboundedLeft ? -1 : page.FindChildIndex(bounds.From, file);
+        int lastChildIndex = bounds.IsUnboundedRight ? page.CellCount : page.FindChildIndex(bounds.To, file);
         if (firstChildIndex == lastChildIndex)
         {
             RemoveFromChild(pointer, firstChildIndex, bounds);
@@ -79,22 +79,22 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
         }
         DropChildren(pointer, firstChildIndex + 1, lastChildIndex);
         if (!bounds.IsUnboundedRight)
-            RemoveFromChild(pointer, firstChildIndex + 1, new Bounds(bounds.From, true, bounds.To, false));
+            RemoveFromChild(pointer, firstChildIndex + 1, new KeyRangeBounds(bounds.From, true, bounds.To, false));
         if (!bounds.IsUnboundedLeft)
-            RemoveFromChild(pointer, firstChildIndex, new Bounds(bounds.From, false, bounds.To, true));
+            RemoveFromChild(pointer, firstChildIndex, new KeyRangeBounds(bounds.From, false, bounds.To, true));
     }
 
-    private void RemoveFromChild(PagePointer branch, int index, Bounds bounds)
+    private void RemoveFromChild(PagePointer branch, int index, KeyRangeBounds bounds)
     {
         PagePointer child = _transaction.Reader.Get(branch).Child(index);
-        Remove(ref child, bounds);
+        RemoveFromSubtree(ref child, bounds);
         NodePage page = _transaction.Reader.Get(branch);
         NodePage childPage = _transaction.Reader.Get(child);
         page.SetChild(index, child);
         page.SetSubtreeSummary(index, childPage.ComputeSubtreeSummary());
-        if (childPage.Count > 0)
+        if (childPage.CellCount > 0)
             return;
-        _transaction.Free(child.Page, childPage.TransactionId);
+        _transaction.Free(child.PageNumber, childPage.TransactionId);
         TreeNodeMerger.RemoveChild(_transaction, page, index);
     }
 
@@ -103,9 +103,9 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
         for (int i = from; i < to; i++)
             FreeOverflowData(leaf, i);
         int count = builder.CollectEntries(leaf, 0);
-        builder.Entries.AsSpan(to, count - to).CopyTo(builder.Entries.AsSpan(from));
+        builder.ScratchEntries.AsSpan(to, count - to).CopyTo(builder.ScratchEntries.AsSpan(from));
         int remainingCount = count - Math.Max(0, to - from);
-        builder.Build(leaf, builder.Entries.AsSpan(0, remainingCount), leaf.PageNumber, 0, _transaction.Id);
+        builder.Build(leaf, builder.ScratchEntries.AsSpan(0, remainingCount), leaf.PageNumber, 0, _transaction.Id);
     }
 
     private void DropChildren(PagePointer branch, int from, int to)
@@ -115,7 +115,7 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
         var droppedChildren = new List<(PagePointer Page, bool HasNoOverflow)>(to - from);
         for (int i = from; i < to; i++)
         {
-            droppedChildren.Add((page.Child(from), page.HasNoOverflow(from)));
+            droppedChildren.Add((page.Child(from), page.SubtreeHasNoOverflow(from)));
             TreeNodeMerger.RemoveChild(_transaction, page, from);
         }
         foreach ((PagePointer child, bool hasNoOverflow) in droppedChildren)
@@ -126,19 +126,19 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, T
     {
         if (level == 0 && (hasNoOverflow || !_transaction.HasOverflowData))
         {
-            _transaction.FreeWithoutReading(pointer.Page);
+            _transaction.FreeWithoutReading(pointer.PageNumber);
             return;
         }
         _transaction.Reader.Pin();
         NodePage page = _transaction.Reader.Get(pointer);
         Invariant.Check(page.Level == level);
-        _transaction.Free(pointer.Page, page.TransactionId);
-        var children = new List<(PagePointer Page, bool HasNoOverflow)>(page.IsLeaf ? 0 : page.Count);
-        for (int i = 0; i < page.Count; i++)
+        _transaction.Free(pointer.PageNumber, page.TransactionId);
+        var children = new List<(PagePointer Page, bool HasNoOverflow)>(page.IsLeaf ? 0 : page.CellCount);
+        for (int i = 0; i < page.CellCount; i++)
         {
             FreeOverflowData(page, i);
             if (!page.IsLeaf)
-                children.Add((page.Child(i), page.HasNoOverflow(i)));
+                children.Add((page.Child(i), page.SubtreeHasNoOverflow(i)));
         }
         foreach ((PagePointer child, bool childHasNoOverflow) in children)
             DropSubtree(child, level - 1, childHasNoOverflow);

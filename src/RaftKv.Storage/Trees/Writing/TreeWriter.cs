@@ -21,35 +21,37 @@ internal sealed unsafe class TreeWriter : IDisposable
     {
         _pageSizeBytes = pageSizeBytes;
         _builder = new NodePageBuilder(pageSizeBytes, TreeNodeSplitter.PagesPerSplitMax);
-        Path = new TreePath(_builder);
+        Path = new WritableTreePath(_builder);
         _splitter = new TreeNodeSplitter(pageSizeBytes, _builder, Path);
         _sortedInserter = new SortedEntryInserter(pageSizeBytes, _builder, Path, _splitter);
         _merger = new TreeNodeMerger(pageSizeBytes, _builder, Path);
         _deleter = new TreeRangeDeleter(_builder, Path, _merger);
-        ValueWriter = new ValueWriter(pageSizeBytes, new FragmentWriter(pageSizeBytes, this, _builder, _splitter, _merger));
+        ValueWriter = new OutOfCellValueWriter(pageSizeBytes, new ValueFragmentWriter(pageSizeBytes, this, _builder, _splitter, _merger));
     }
 
     /// <summary>The path of the last operation.</summary>
-    public TreePath Path { get; }
+    public WritableTreePath Path { get; }
 
-    public ValueWriter ValueWriter { get; }
+    public OutOfCellValueWriter ValueWriter { get; }
 
     /// <summary>The value that the last put replaced or the last delete removed. Its length is 0 if it was inline, or if there was none.</summary>
-    public ValueReference LastRemovedValue { get; private set; }
+    public OutOfCellValueReference LastRemovedValue { get; private set; }
 
     /// <summary>
-    /// Stores a value outside any cell, within a change. It may begin a new access, and must not be called between <see cref="Find"/> and
+    /// Stores a value outside any cell, within a change. It may begin a new access, and must not be called between <see cref="FindForUpdate"/> and
     /// <see cref="PutAtFoundPosition"/>.
     /// </summary>
-    public ValueReference WriteValue(TreeTransaction transaction, ReadOnlySpan<byte> value)
-        => ValueWriter.TryPack(transaction, value, out ValueReference packed) ? packed : ValueReference.ForOverflow(transaction.WriteOverflow(value));
+    public OutOfCellValueReference WriteOutOfCellValue(TreeTransaction transaction, ReadOnlySpan<byte> value)
+        => ValueWriter.TryCompressOrFragment(transaction, value, out OutOfCellValueReference packed)
+            ? packed
+            : OutOfCellValueReference.ForOverflow(transaction.WriteOverflow(value));
 
     /// <summary>Puts a key with a value; <paramref name="isOverflow"/> means that the value ends with a run reference.</summary>
     /// <returns>Whether the key was new.</returns>
     public bool Put(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow)
     {
-        bool keyExists = Find(transaction, treeId, key, out ReadOnlySpan<byte> oldValue, out bool wasOverflow);
-        LastRemovedValue = wasOverflow ? ValueReference.ReadFromEnd(oldValue) : default;
+        bool keyExists = FindForUpdate(transaction, treeId, key, out ReadOnlySpan<byte> oldValue, out bool wasOverflow);
+        LastRemovedValue = wasOverflow ? OutOfCellValueReference.ReadFromEnd(oldValue) : default;
         PutAtFoundPosition(key, value, isOverflow);
         return !keyExists;
     }
@@ -61,12 +63,12 @@ internal sealed unsafe class TreeWriter : IDisposable
     /// <param name="value">The current value, valid until the next change.</param>
     /// <param name="isOverflow">Whether the value ends with a run reference.</param>
     /// <returns>Whether the key exists.</returns>
-    public bool Find(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
+    public bool FindForUpdate(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
     {
-        NodePage leaf = FindLeaf(transaction, treeId, key);
+        NodePage leaf = FindWritableLeaf(transaction, treeId, key);
         _cellIndex = leaf.LowerBound(key, Path.File, out _isKeyFound);
         value = _isKeyFound ? leaf.Value(_cellIndex) : default;
-        isOverflow = _isKeyFound && (leaf.ValueLengthAndFlag(_cellIndex) & NodePage.OverflowFlag) != 0;
+        isOverflow = _isKeyFound && (leaf.ValueLengthAndFlag(_cellIndex) & NodePage.ValueOverflowFlag) != 0;
         return _isKeyFound;
     }
 
@@ -76,33 +78,33 @@ internal sealed unsafe class TreeWriter : IDisposable
         while (!entries.IsEmpty)
         {
             transaction.Reader.Pin();
-            FindLeaf(transaction, treeId, entries[0].Suffix);
-            entries = entries[_sortedInserter.Put(entries)..];
+            FindWritableLeaf(transaction, treeId, entries[0].InlineKeySuffix);
+            entries = entries[_sortedInserter.InsertLeadingEntries(entries)..];
         }
     }
 
     /// <summary>Makes the leaf for a key writable, and leaves <see cref="Path"/> on it. An empty tree gets an empty leaf.</summary>
-    public NodePage FindLeaf(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key)
+    public NodePage FindWritableLeaf(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key)
     {
         Invariant.Check(key.Length <= TreeLimits.KeyBytesMax);
         transaction.SpillIfNeeded();     // spill before creating a first page, because an empty page must not be written
         ref TreeRoot root = ref transaction.Trees[treeId];
         if (root.Root.IsNone)
         {
-            transaction.NewPage(out PagePointer firstLeaf).Clear(firstLeaf.Page, PageKind.Leaf, 0, transaction.Id, _pageSizeBytes);
+            transaction.NewPage(out PagePointer firstLeaf).Clear(firstLeaf.PageNumber, PageKind.Leaf, 0, transaction.Id, _pageSizeBytes);
             root = new TreeRoot(firstLeaf, 0);
         }
         return Path.Descend(transaction, treeId, key);
     }
 
-    /// <summary>Puts a value for the key that <see cref="Find"/> just looked up.</summary>
+    /// <summary>Puts a value for the key that <see cref="FindForUpdate"/> just looked up.</summary>
     public void PutAtFoundPosition(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow)
     {
         Invariant.Check(value.Length <= TreeLimits.InlineValueBytesMax(_pageSizeBytes, key.Length));
-        NodePage leaf = Path.Page(Path.Depth);
-        int lengthAndFlag = value.Length | (isOverflow ? NodePage.OverflowFlag : 0);
+        NodePage leaf = Path.PageAt(Path.LeafDepth);
+        int lengthAndFlag = value.Length | (isOverflow ? NodePage.ValueOverflowFlag : 0);
         if (isOverflow)
-            Path.MarkHasOverflow(Path.Depth);
+            Path.MarkHasOverflow(Path.LeafDepth);
         if (_isKeyFound && TryOverwrite(leaf, _cellIndex, value, lengthAndFlag))
             return;
         Span<byte> keyOverflow = stackalloc byte[OverflowReference.SizeBytes];
@@ -115,7 +117,7 @@ internal sealed unsafe class TreeWriter : IDisposable
         {
             byte* overflow = inlineLength < key.Length ? overflowPointer : null;
             _splitter.Insert(
-                Path.Depth, _cellIndex, [TreeNodeEntry.FromBytes(keyPointer, inlineLength, overflow, valuePointer, value.Length, lengthAndFlag)]);
+                Path.LeafDepth, _cellIndex, [TreeNodeEntry.FromBytes(keyPointer, inlineLength, overflow, valuePointer, value.Length, lengthAndFlag)]);
         }
     }
 
@@ -124,7 +126,7 @@ internal sealed unsafe class TreeWriter : IDisposable
     public bool Delete(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key)
     {
         LastRemovedValue = default;
-        if (!TreeReader.TryGet(transaction.Reader, transaction.Trees[treeId].Root, key, out _, out _))
+        if (!TreePointReader.TryGet(transaction.Reader, transaction.Trees[treeId].Root, key, out _, out _))
             return false;
         transaction.SpillIfNeeded();
         NodePage leaf = Path.Descend(transaction, treeId, key);
@@ -159,19 +161,19 @@ internal sealed unsafe class TreeWriter : IDisposable
         if (keyExists && leaf.IsLongKey(index))
         {
             leaf.GetKeyOverflow(index).Write(keyOverflow);
-            return leaf.PrefixLength + leaf.SuffixLength(index);
+            return leaf.PrefixLength + leaf.InlineKeySuffixLength(index);
         }
         if (key.Length <= TreeLimits.InlineKeyBytesMax(_pageSizeBytes))
             return key.Length;
         int length = TreeLimits.LongKeyInlineBytes(_pageSizeBytes);
         transaction.WriteOverflow(key[length..]).Write(keyOverflow);
-        Path.MarkHasOverflow(Path.Depth);
+        Path.MarkHasOverflow(Path.LeafDepth);
         return length;
     }
 
     private static bool TryOverwrite(NodePage leaf, int index, ReadOnlySpan<byte> value, int lengthAndFlag)
     {
-        int oldLength = leaf.ValueLengthAndFlag(index) & ~NodePage.OverflowFlag;
+        int oldLength = leaf.ValueLengthAndFlag(index) & ~NodePage.ValueOverflowFlag;
         if (value.Length > oldLength)
             return false;
         int valueOffset = leaf.CellOffset(index) + leaf.CellLength(index) - oldLength;

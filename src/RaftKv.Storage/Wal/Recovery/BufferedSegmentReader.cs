@@ -16,7 +16,7 @@ internal sealed class BufferedSegmentReader(IStorageFile file, long length)
     public long Length => length;
 
     /// <summary>The end of the bytes that were ever written. The rest is known to be zero without reading it.</summary>
-    public long WrittenEnd { get; } = Math.Min(file.WrittenEnd, length);
+    public long WrittenEndOffset { get; } = Math.Min(file.WrittenEnd, length);
 
     /// <summary>Bytes of the file, valid until the next call.</summary>
     /// <param name="offset">The first byte.</param>
@@ -24,7 +24,7 @@ internal sealed class BufferedSegmentReader(IStorageFile file, long length)
     public ReadOnlySpan<byte> Get(long offset, int count)
     {
         if (offset < _bufferFileOffset || offset + count > _bufferFileOffset + _bufferedBytes)
-            Fill(offset, count);
+            FillBuffer(offset, count);
         return _buffer.AsSpan((int)(offset - _bufferFileOffset), count);
     }
 
@@ -48,14 +48,14 @@ internal sealed class BufferedSegmentReader(IStorageFile file, long length)
             ReadOnlySpan<byte> chunk = Get(offset, (int)Math.Min(ChunkBytes, length - offset));
             int nonZeroIndex = chunk.IndexOfAnyExcept((byte)0);
             if (nonZeroIndex >= 0)
-                return offset + (nonZeroIndex & -RecordHeader.AlignmentBytes);
+                return offset + (nonZeroIndex & -WalRecordHeader.AlignmentBytes);
             offset += chunk.Length;
         }
 
         return length;
     }
 
-    private void Fill(long offset, int count)
+    private void FillBuffer(long offset, int count)
     {
         int size = (int)Math.Min(Math.Max(count, ChunkBytes), length - offset);
         if (_buffer.Length < size)

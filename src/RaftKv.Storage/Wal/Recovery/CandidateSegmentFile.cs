@@ -9,9 +9,9 @@ internal sealed class CandidateSegmentFile : IDisposable
     private const int HeaderCopyBytes = 64;
 
     private bool _hasHeader;
-    private SegmentScanResult? _scan;
+    private SegmentScanResult? _scanResult;
     private Thread? _readThread;
-    private ExceptionDispatchInfo? _failure;
+    private ExceptionDispatchInfo? _readAheadFailure;
 
     private CandidateSegmentFile(long sequence, IStorageFile file)
     {
@@ -23,7 +23,7 @@ internal sealed class CandidateSegmentFile : IDisposable
 
     public IStorageFile File { get; }
 
-    public SegmentHeader Header { get; private set; }
+    public WalSegmentHeader Header { get; private set; }
 
     /// <summary>The reason that the file is not a valid segment for its name, or null.</summary>
     public WalDamage? Damage { get; private set; }
@@ -31,7 +31,7 @@ internal sealed class CandidateSegmentFile : IDisposable
     public bool IsValid => Damage is null;
 
     /// <summary>Whether the first record's position is all zeros, as in a segment that was prepared but not used.</summary>
-    public bool LooksUnused { get; private set; }
+    public bool IsFirstRecordZeroed { get; private set; }
 
     public static CandidateSegmentFile Open(IStorageDirectory directory, string name, long sequence)
     {
@@ -54,14 +54,14 @@ internal sealed class CandidateSegmentFile : IDisposable
     public SegmentScanResult ReadRecords()
     {
         WaitForReadAhead();
-        _failure?.Throw();
-        return _scan ??= SegmentScanner.Scan(File, Header);
+        _readAheadFailure?.Throw();
+        return _scanResult ??= SegmentScanner.Scan(File, Header);
     }
 
     /// <summary>Starts reading the records on a background thread. <see cref="ReadRecords"/> returns them or rethrows the error.</summary>
     public void StartReadAhead()
     {
-        if (_scan is not null || _readThread is not null)
+        if (_scanResult is not null || _readThread is not null)
             return;
         _readThread = new Thread(ScanInBackground) { IsBackground = true, Name = "RaftKv log opening" };
         _readThread.Start();
@@ -83,24 +83,24 @@ internal sealed class CandidateSegmentFile : IDisposable
     {
         try
         {
-            _scan = SegmentScanner.Scan(File, Header);
+            _scanResult = SegmentScanner.Scan(File, Header);
         }
         catch (Exception e)
         {
-            _failure = ExceptionDispatchInfo.Capture(e);
+            _readAheadFailure = ExceptionDispatchInfo.Capture(e);
         }
     }
 
     private bool HasNoRecords() =>
-        File.Length <= SegmentHeader.HeaderAreaBytes
-        || new BufferedSegmentReader(File, File.Length).SkipZeros(SegmentHeader.HeaderAreaBytes) == File.Length;
+        File.Length <= WalSegmentHeader.HeaderAreaBytes
+        || new BufferedSegmentReader(File, File.Length).SkipZeros(WalSegmentHeader.HeaderAreaBytes) == File.Length;
 
     private void ReadHeader()
     {
-        byte[] headerArea = new byte[SegmentHeader.HeaderAreaBytes + RecordHeader.SizeBytes];
+        byte[] headerArea = new byte[WalSegmentHeader.HeaderAreaBytes + WalRecordHeader.SizeBytes];
         new BadSectorTolerantReader(File).Read(0, headerArea.AsSpan(0, (int)Math.Min(headerArea.Length, File.Length)));
-        if (!SegmentHeader.TryRead(headerArea.AsSpan(0, HeaderCopyBytes), out SegmentHeader header, out int version)
-            && !SegmentHeader.TryRead(headerArea.AsSpan(SegmentHeader.SecondCopyOffset, HeaderCopyBytes), out header, out version))
+        if (!WalSegmentHeader.TryRead(headerArea.AsSpan(0, HeaderCopyBytes), out WalSegmentHeader header, out int version)
+            && !WalSegmentHeader.TryRead(headerArea.AsSpan(WalSegmentHeader.SecondCopyOffset, HeaderCopyBytes), out header, out version))
         {
             SetDamage(WalDamageKind.UnreadableSegment, 0, "neither copy of the segment header is intact");
             return;
@@ -108,9 +108,10 @@ internal sealed class CandidateSegmentFile : IDisposable
 
         _hasHeader = true;
         Header = header;
-        LooksUnused = headerArea.AsSpan(SegmentHeader.HeaderAreaBytes).IndexOfAnyExcept((byte)0) < 0;
-        if (version != SegmentHeader.Version)
-            SetDamage(WalDamageKind.NewerFormat, 0, $"the segment has format version {version}; the latest known is {SegmentHeader.Version}");
+        IsFirstRecordZeroed = headerArea.AsSpan(WalSegmentHeader.HeaderAreaBytes).IndexOfAnyExcept((byte)0) < 0;
+        if (version != WalSegmentHeader.FormatVersion)
+            SetDamage(
+                WalDamageKind.NewerFormat, 0, $"the segment has format version {version}; the latest known is {WalSegmentHeader.FormatVersion}");
         else if (header.Sequence != Sequence)
             SetDamage(
                 WalDamageKind.UnreadableSegment, 0, $"the segment has the number {header.Sequence} in its header, but {Sequence} in its file name");

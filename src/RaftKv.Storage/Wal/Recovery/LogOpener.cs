@@ -7,20 +7,20 @@ internal static class LogOpener
 {
     public static RecoveredLog Open(IStorageDirectory directory, WalOptions options)
     {
-        LogRecoveryReader reader = new(directory, options.StartsThreads);
+        LogRecoveryReader reader = new(directory, options.UsesBackgroundThreads);
         try
         {
             SegmentFileManager files = new(directory, options);
             if (reader.IsNewLog)
                 return CreateLog(reader, files, options);
-            reader.Read(progress: null);
+            reader.ReadAndReplaySegments(progress: null);
             List<WalDamage> damage = reader.Damage;
             if (damage.Count > 0 && !options.KeepWhatFollowsDamage)
                 throw new StorageCorruptException(damage[0].File, damage[0].Offset, damage[0].What);
             damage.ForEach(finding => files.MarkDamaged(finding.File));
             // A killed or failed process may have left records and a segment name unflushed. They are readable and will be treated as durable, so
             // flush them now. A seal must be durable before anything is written after it.
-            if (!reader.Scans[^1].WasWrittenTo && reader.Segments.Count > 1)
+            if (!reader.SegmentScanResults[^1].WasWrittenTo && reader.Segments.Count > 1)
                 reader.Segments[^2].File.Flush();
             reader.Segments[^1].File.Flush();
             directory.Flush();
@@ -36,47 +36,47 @@ internal static class LogOpener
 
     private static RecoveredLog CreateLog(LogRecoveryReader reader, SegmentFileManager files, WalOptions options)
     {
-        CandidateSegmentFile? unfinishedSegment = reader.Candidates.FirstOrDefault();
+        CandidateSegmentFile? unfinishedSegment = reader.CandidateFiles.FirstOrDefault();
         WalTornTail? tornTail = unfinishedSegment is null ? null : new WalTornTail(unfinishedSegment.File.Name, 0, unfinishedSegment.File.Length);
         reader.Dispose();
-        long identity = options.Identity != 0 ? options.Identity : SegmentFileManager.GenerateIdentity();
-        Segment segment = files.Prepare(identity, 1, 0);
+        long identity = options.Identity != 0 ? options.Identity : SegmentFileManager.GenerateLogIdentity();
+        WalSegment segment = files.PrepareDurableSegment(identity, 1, 0);
         return new RecoveredLog
         {
             LogIdentity = identity,
             Segments = [segment],
             Groups = [],
             FileManager = files,
-            OldestSegment = 1,
-            EndOffset = SegmentHeader.HeaderAreaBytes,
-            LastChecksum = segment.Header.ChecksumSeed,
-            TornWriteEnd = SegmentHeader.HeaderAreaBytes,
-            HasStartRecords = false,
-            SealChecksum = 0,
+            OldestNeededSegment = 1,
+            NextRecordOffset = WalSegmentHeader.HeaderAreaBytes,
+            LastHeaderChecksum = segment.Header.ChecksumSeed,
+            TornWriteEnd = WalSegmentHeader.HeaderAreaBytes,
+            HasSegmentStartRecords = false,
+            PreviousSegmentSealChecksum = 0,
             Report = new WalRecoveryReport { TornTail = tornTail },
         };
     }
 
     private static RecoveredLog BuildRecoveredLog(LogRecoveryReader reader, SegmentFileManager files, List<WalDamage> damage)
     {
-        SegmentScanResult lastScan = reader.Scans[^1];
+        SegmentScanResult lastScan = reader.SegmentScanResults[^1];
         return new RecoveredLog
         {
             LogIdentity = reader.Segments[^1].Header.LogIdentity,
             Segments = reader.Segments,
             Groups = reader.Groups,
             FileManager = files,
-            OldestSegment = reader.OldestSegment,
-            EndOffset = lastScan.EndOffset,
-            LastChecksum = lastScan.LastChecksum,
-            TornWriteEnd = lastScan.IsTorn ? lastScan.TornWriteEnd : lastScan.EndOffset,
-            HasStartRecords = lastScan.WasWrittenTo,
+            OldestNeededSegment = reader.OldestNeededSegment,
+            NextRecordOffset = lastScan.NextRecordOffset,
+            LastHeaderChecksum = lastScan.LastHeaderChecksum,
+            TornWriteEnd = lastScan.HasTornWrite ? lastScan.TornWriteEnd : lastScan.NextRecordOffset,
+            HasSegmentStartRecords = lastScan.WasWrittenTo,
             HasDamagedStartRecords = lastScan.WasWrittenTo && !lastScan.HasIntactStartRecords,
-            SealChecksum = reader.SealChecksum,
+            PreviousSegmentSealChecksum = reader.PreviousSegmentSealChecksum,
             Report = new WalRecoveryReport
             {
                 Segments = reader.Segments.Count,
-                Bytes = reader.Scans.Sum(scan => scan.EndOffset),
+                Bytes = reader.SegmentScanResults.Sum(scan => scan.NextRecordOffset),
                 TornTail = reader.TornTail,
                 Damage = damage,
                 DoubtfulGroups = reader.GroupsWithPossibleLoss,
@@ -89,9 +89,9 @@ internal static class LogOpener
     private static void RecycleUnneededFiles(LogRecoveryReader reader, SegmentFileManager files)
     {
         long lastSequence = reader.Segments[^1].Header.Sequence;
-        foreach (CandidateSegmentFile candidate in reader.Candidates)
+        foreach (CandidateSegmentFile candidate in reader.CandidateFiles)
         {
-            bool isNeeded = candidate.Sequence >= reader.OldestSegment && candidate.Sequence <= lastSequence;
+            bool isNeeded = candidate.Sequence >= reader.OldestNeededSegment && candidate.Sequence <= lastSequence;
             if (isNeeded && candidate.IsValid)
                 continue;
             candidate.Dispose();

@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Wal;
 /// </remarks>
 internal sealed class LogRecoveryReader : IDisposable
 {
-    private readonly SortedDictionary<long, CandidateSegmentFile> _candidates = [];
+    private readonly SortedDictionary<long, CandidateSegmentFile> _candidateFiles = [];
     private readonly WalReplayer _replayer = new();
     private readonly bool _readsAhead;
 
@@ -24,8 +24,8 @@ internal sealed class LogRecoveryReader : IDisposable
         {
             foreach (string name in directory.List())
             {
-                if (SegmentHeader.TryParseFileName(name, out long sequence))
-                    _candidates.Add(sequence, CandidateSegmentFile.Open(directory, name, sequence));
+                if (WalSegmentHeader.TryParseFileName(name, out long sequence))
+                    _candidateFiles.Add(sequence, CandidateSegmentFile.Open(directory, name, sequence));
             }
         }
         catch
@@ -35,20 +35,20 @@ internal sealed class LogRecoveryReader : IDisposable
         }
     }
 
-    public IEnumerable<CandidateSegmentFile> Candidates => _candidates.Values;
+    public IEnumerable<CandidateSegmentFile> CandidateFiles => _candidateFiles.Values;
 
     /// <summary>Whether the log has no files, or only a first segment whose preparation was interrupted by a crash.</summary>
-    public bool IsNewLog => _candidates.Count == 0
-        || (_candidates.Count == 1 && _candidates.TryGetValue(1, out CandidateSegmentFile? onlyCandidate) && onlyCandidate.IsPartlyCreated);
+    public bool IsNewLog => _candidateFiles.Count == 0
+        || (_candidateFiles.Count == 1 && _candidateFiles.TryGetValue(1, out CandidateSegmentFile? onlyCandidate) && onlyCandidate.IsPartlyCreated);
 
     /// <summary>The readable segments that the log still needs, in order. New records are appended to the last one.</summary>
-    public List<Segment> Segments { get; } = [];
+    public List<WalSegment> Segments { get; } = [];
 
     /// <summary>The scan of each of the <see cref="Segments"/>.</summary>
-    public List<SegmentScanResult> Scans { get; } = [];
+    public List<SegmentScanResult> SegmentScanResults { get; } = [];
 
     /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
-    public long OldestSegment { get; private set; }
+    public long OldestNeededSegment { get; private set; }
 
     public SortedDictionary<long, WalGroupIndex> Groups => _replayer.Groups;
 
@@ -57,16 +57,17 @@ internal sealed class LogRecoveryReader : IDisposable
     public List<long> GroupsWithPossibleLoss => _replayer.GroupsWithPossibleLoss;
 
     public WalTornTail? TornTail =>
-        Scans.Count > 0 && Scans[^1].IsTorn
-            ? new WalTornTail(Segments[^1].Name, Scans[^1].EndOffset, Math.Max(Scans[^1].TornWriteEnd - Scans[^1].EndOffset, RecordHeader.SizeBytes))
+        SegmentScanResults.Count > 0 && SegmentScanResults[^1].HasTornWrite
+            ? new WalTornTail(Segments[^1].Name, SegmentScanResults[^1].NextRecordOffset, Math.Max(
+                SegmentScanResults[^1].TornWriteEnd - SegmentScanResults[^1].NextRecordOffset, WalRecordHeader.SizeBytes))
             : null;
 
     /// <summary>The header checksum of the last record before the last segment; 0 if there is only one segment.</summary>
-    public uint SealChecksum => Scans.Count > 1 ? Scans[^2].LastChecksum : 0;
+    public uint PreviousSegmentSealChecksum => SegmentScanResults.Count > 1 ? SegmentScanResults[^2].LastHeaderChecksum : 0;
 
     public void Dispose()
     {
-        foreach (CandidateSegmentFile candidate in _candidates.Values)
+        foreach (CandidateSegmentFile candidate in _candidateFiles.Values)
             candidate.Dispose();
     }
 
@@ -74,30 +75,32 @@ internal sealed class LogRecoveryReader : IDisposable
     /// <param name="progress">Called before each segment with its file name, the number of segments read, and the total.</param>
     /// <exception cref="StorageCorruptException">The end of the log cannot be determined.</exception>
     /// <exception cref="WalFormatException">A file belongs to another log or has a later format.</exception>
-    public void Read(Action<WalProgress>? progress)
+    public void ReadAndReplaySegments(Action<WalProgress>? progress)
     {
         CheckFormat();
-        (OldestSegment, long latestSequence) = FindSegmentRange();
-        _replayer.OldestSegment = OldestSegment;
-        for (long sequence = OldestSegment; sequence <= latestSequence; sequence++)
+        (OldestNeededSegment, long latestSequence) = FindSegmentRange();
+        _replayer.OldestNeededSegment = OldestNeededSegment;
+        for (long sequence = OldestNeededSegment; sequence <= latestSequence; sequence++)
         {
             progress?.Invoke(
-                new WalProgress(SegmentHeader.FileName(sequence), (int)(sequence - OldestSegment), (int)(latestSequence - OldestSegment + 1)));
+                new WalProgress(
+                    WalSegmentHeader.FileName(sequence), (int)(sequence - OldestNeededSegment), (int)(latestSequence - OldestNeededSegment + 1)));
             if (sequence < latestSequence)
                 StartReadAhead(sequence + 1);
             ReadSegment(sequence, isLast: sequence == latestSequence);
         }
 
-        if (Scans[^1].IsSealed)
+        if (SegmentScanResults[^1].IsSealed)
             ReadPreparedSegment(latestSequence + 1);
-        if (Scans[^1].HasUnreadableEnd)
-            throw new StorageCorruptException(Segments[^1].Name, Scans[^1].EndOffset, "the device cannot read the end of the log");
+        if (SegmentScanResults[^1].HasUnreadableEnd)
+            throw new StorageCorruptException(
+                Segments[^1].Name, SegmentScanResults[^1].NextRecordOffset, "the device cannot read the end of the log");
     }
 
     private void ReadSegment(long sequence, bool isLast)
     {
-        string name = SegmentHeader.FileName(sequence);
-        if (!_candidates.TryGetValue(sequence, out CandidateSegmentFile? candidate))
+        string name = WalSegmentHeader.FileName(sequence);
+        if (!_candidateFiles.TryGetValue(sequence, out CandidateSegmentFile? candidate))
         {
             const string description = "the segment is missing, although the log continues after it";
             _replayer.DamageCollector.Add(WalDamageKind.MissingSegment, name, 0, 0, description, lossIsKnown: false);
@@ -110,55 +113,56 @@ internal sealed class LogRecoveryReader : IDisposable
             return;
         }
 
-        Segment segment = new(candidate.Header, candidate.File);
+        WalSegment segment = new(candidate.Header, candidate.File);
         SegmentScanResult scan = candidate.ReadRecords();
         if (BreaksChecksumChain(sequence, scan))
         {
             const string description = "the segment does not follow the one before";
-            _replayer.DamageCollector.Add(WalDamageKind.Records, name, SegmentHeader.HeaderAreaBytes, 0, description, lossIsKnown: false);
+            _replayer.DamageCollector.Add(WalDamageKind.Records, name, WalSegmentHeader.HeaderAreaBytes, 0, description, lossIsKnown: false);
         }
 
         Segments.Add(segment);
-        Scans.Add(scan);
+        SegmentScanResults.Add(scan);
         _replayer.Apply(segment, scan);
         if (isLast || scan.IsSealed)
             return;
-        long remainingBytes = candidate.Header.FileBytes - scan.EndOffset;
+        long remainingBytes = candidate.Header.FileBytes - scan.NextRecordOffset;
         _replayer.DamageCollector.Add(
-            WalDamageKind.Records, name, scan.EndOffset, remainingBytes, "the segment is truncated, although a later segment is in use", false);
+            WalDamageKind.Records, name, scan.NextRecordOffset, remainingBytes, "the segment is truncated, although a later segment is in use",
+            false);
     }
 
     private void StartReadAhead(long sequence)
     {
-        if (_readsAhead && _candidates.TryGetValue(sequence, out CandidateSegmentFile? candidate) && candidate.IsValid)
+        if (_readsAhead && _candidateFiles.TryGetValue(sequence, out CandidateSegmentFile? candidate) && candidate.IsValid)
             candidate.StartReadAhead();
     }
 
     /// <summary>Whether a segment's start record and the previous segment's seal are both intact, but do not match.</summary>
     private bool BreaksChecksumChain(long sequence, SegmentScanResult scan)
     {
-        if (Segments.Count == 0 || Segments[^1].Header.Sequence != sequence - 1 || !Scans[^1].IsSealed || scan.Records.Count == 0)
+        if (Segments.Count == 0 || Segments[^1].Header.Sequence != sequence - 1 || !SegmentScanResults[^1].IsSealed || scan.Records.Count == 0)
             return false;
         ScannedRecord first = scan.Records[0];
-        return first.Header.Type == RecordType.SegmentStart && first.Header.Tag != Scans[^1].LastChecksum;
+        return first.Header.Type == WalRecordType.SegmentStart && first.Header.Tag != SegmentScanResults[^1].LastHeaderChecksum;
     }
 
     /// <summary>Reads the segment after a sealed last segment. It was prepared but has not been used yet.</summary>
     private void ReadPreparedSegment(long sequence)
     {
-        string name = SegmentHeader.FileName(sequence);
-        if (!_candidates.TryGetValue(sequence, out CandidateSegmentFile? candidate))
+        string name = WalSegmentHeader.FileName(sequence);
+        if (!_candidateFiles.TryGetValue(sequence, out CandidateSegmentFile? candidate))
             throw new StorageCorruptException(name, 0, "the segment is missing, although the previous segment refers to it");
         if (candidate.Damage is { } damage)
             throw new StorageCorruptException(name, damage.Offset, damage.What);
-        Segments.Add(new Segment(candidate.Header, candidate.File));
-        Scans.Add(candidate.ReadRecords());
+        Segments.Add(new WalSegment(candidate.Header, candidate.File));
+        SegmentScanResults.Add(candidate.ReadRecords());
     }
 
     private void CheckFormat()
     {
         CandidateSegmentFile? first = null;
-        foreach (CandidateSegmentFile candidate in _candidates.Values)
+        foreach (CandidateSegmentFile candidate in _candidateFiles.Values)
         {
             if (candidate.Damage is { Kind: WalDamageKind.NewerFormat } damage)
                 throw new WalFormatException(damage);
@@ -176,27 +180,27 @@ internal sealed class LogRecoveryReader : IDisposable
     private (long Oldest, long Latest) FindSegmentRange()
     {
         long latestSequence = 0;
-        foreach (CandidateSegmentFile candidate in _candidates.Values.Reverse())
+        foreach (CandidateSegmentFile candidate in _candidateFiles.Values.Reverse())
         {
             if (!candidate.IsValid)
                 continue;
             // If this segment is unused, the log ends in the previous segment, so read that ahead.
-            if (candidate.LooksUnused)
+            if (candidate.IsFirstRecordZeroed)
                 StartReadAhead(candidate.Sequence - 1);
             if (!candidate.ReadRecords().WasWrittenTo)
                 continue;
             latestSequence = Math.Max(latestSequence, candidate.Sequence);
-            if (candidate.ReadRecords().OldestSegment is > 0 and long oldestSequence)
+            if (candidate.ReadRecords().OldestNeededSegment is > 0 and long oldestSequence)
                 return (oldestSequence, latestSequence);
         }
 
-        CandidateSegmentFile first = _candidates.Values.First();
+        CandidateSegmentFile first = _candidateFiles.Values.First();
         if (latestSequence > 0)
             return (first.Sequence, latestSequence);
         if (first.Damage is { } damage)
             throw new StorageCorruptException(damage.File, damage.Offset, damage.What);
         if (first.Sequence != 1)
-            throw new StorageCorruptException(SegmentHeader.FileName(first.Sequence - 1), 0, "the segment is missing");
+            throw new StorageCorruptException(WalSegmentHeader.FileName(first.Sequence - 1), 0, "the segment is missing");
         return (1, 1);
     }
 }

@@ -1,14 +1,14 @@
 namespace RaftKv.Storage.Wal;
 
 /// <summary>An intact record. Only state records keep their payload, because recovery needs no others.</summary>
-internal readonly record struct ScannedRecord(long Offset, RecordHeader Header, byte[]? Payload);
+internal readonly record struct ScannedRecord(long Offset, WalRecordHeader Header, byte[]? Payload);
 
 /// <summary>A range of a segment whose records are damaged.</summary>
 /// <param name="Offset">The first byte.</param>
 /// <param name="EndOffset">The offset of the next intact record, or the end of the file.</param>
 /// <param name="IntactHeader">The record's header, if only its payload is damaged.</param>
-/// <param name="RecordsBefore">The number of intact records before the range.</param>
-internal readonly record struct DamagedRange(long Offset, long EndOffset, RecordHeader? IntactHeader, int RecordsBefore);
+/// <param name="PrecedingRecordCount">The number of intact records before the range.</param>
+internal readonly record struct DamagedRange(long Offset, long EndOffset, WalRecordHeader? IntactHeader, int PrecedingRecordCount);
 
 /// <summary>What is in one segment file.</summary>
 internal sealed class SegmentScanResult
@@ -20,20 +20,20 @@ internal sealed class SegmentScanResult
     public required List<DamagedRange> DamagedRanges { get; init; }
 
     /// <summary>Where the next record goes.</summary>
-    public required long EndOffset { get; init; }
+    public required long NextRecordOffset { get; init; }
 
     /// <summary>The header checksum of the last record, damaged or not; the seed when there is none.</summary>
-    public required uint LastChecksum { get; init; }
+    public required uint LastHeaderChecksum { get; init; }
 
     /// <summary>The end of the bytes that could be mistaken for records of an unfinished write.</summary>
     public required long TornWriteEnd { get; init; }
 
-    /// <summary>Whether a write was cut short after <see cref="EndOffset"/>.</summary>
-    public required bool IsTorn { get; init; }
+    /// <summary>Whether a write was cut short after <see cref="NextRecordOffset"/>.</summary>
+    public required bool HasTornWrite { get; init; }
 
     /// <summary>
-    /// Whether a read error occurred at <see cref="EndOffset"/> or where the last incomplete batch ends. The unreadable bytes may hold a durable
-    /// record.
+    /// Whether a read error occurred at <see cref="NextRecordOffset"/> or where the last incomplete batch ends. The unreadable bytes may hold a
+    /// durable record.
     /// </summary>
     public required bool HasUnreadableEnd { get; init; }
 
@@ -46,21 +46,21 @@ internal sealed class SegmentScanResult
         get
         {
             int firstBatchEnd = Records.FindIndex(record => record.Header.EndsBatch);
-            return firstBatchEnd >= 0 && Records[0].Header.Type == RecordType.SegmentStart
-                && DamagedRanges.TrueForAll(range => range.RecordsBefore > firstBatchEnd);
+            return firstBatchEnd >= 0 && Records[0].Header.Type == WalRecordType.SegmentStart
+                && DamagedRanges.TrueForAll(range => range.PrecedingRecordCount > firstBatchEnd);
         }
     }
 
-    public bool IsSealed => Records.Count > 0 && Records[^1].Header.Type == RecordType.Seal;
+    public bool IsSealed => Records.Count > 0 && Records[^1].Header.Type == WalRecordType.Seal;
 
     /// <summary>The oldest segment needed, according to the latest record that specifies it. 0 if no record does.</summary>
-    public long OldestSegment
+    public long OldestNeededSegment
     {
         get
         {
             for (int i = Records.Count - 1; i >= 0; i--)
             {
-                if (Records[i].Header.Type is RecordType.Oldest or RecordType.SegmentStart)
+                if (Records[i].Header.Type is WalRecordType.Oldest or WalRecordType.SegmentStart)
                     return Records[i].Header.Index;
             }
 

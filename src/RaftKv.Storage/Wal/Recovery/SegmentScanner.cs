@@ -16,7 +16,7 @@ internal sealed class SegmentScanner
     private readonly List<DamagedRange> _damagedRanges = [];
     private uint? _lastChecksum;
     private long _latestWriteOffset;
-    private long _validEnd = SegmentHeader.HeaderAreaBytes;
+    private long _validEndOffset = WalSegmentHeader.HeaderAreaBytes;
 
     private SegmentScanner(BufferedSegmentReader reader, uint seed)
     {
@@ -25,7 +25,7 @@ internal sealed class SegmentScanner
         _lastChecksum = seed;
     }
 
-    public static SegmentScanResult Scan(IStorageFile file, SegmentHeader header)
+    public static SegmentScanResult Scan(IStorageFile file, WalSegmentHeader header)
     {
         SegmentScanner scanner = new(new BufferedSegmentReader(file, Math.Min(file.Length, header.FileBytes)), header.ChecksumSeed);
         scanner.ReadRecords();
@@ -34,42 +34,42 @@ internal sealed class SegmentScanner
 
     private void ReadRecords()
     {
-        long position = SegmentHeader.HeaderAreaBytes;
+        long position = WalSegmentHeader.HeaderAreaBytes;
         while (true)
         {
-            bool isHeaderValid = TryReadHeader(position, out RecordHeader header);
-            bool continuesChecksumChain = isHeaderValid && (_lastChecksum is null || header.PreviousChecksum == _lastChecksum);
+            bool isHeaderValid = TryReadHeader(position, out WalRecordHeader header);
+            bool continuesChecksumChain = isHeaderValid && (_lastChecksum is null || header.PreviousHeaderChecksum == _lastChecksum);
             if (continuesChecksumChain)
                 _latestWriteOffset = Math.Max(_latestWriteOffset, position - header.OffsetInWrite);
             if (continuesChecksumChain && TryReadPayload(position, header, out byte[]? payload))
             {
                 _records.Add(new ScannedRecord(position, header, payload));
-                _lastChecksum = header.Checksum;
+                _lastChecksum = header.HeaderChecksum;
                 position += header.RecordSize;
-                _validEnd = position;
-                if (header.Type == RecordType.Seal)
+                _validEndOffset = position;
+                if (header.Type == WalRecordType.Seal)
                     return;
                 continue;
             }
 
             long nextOffset = continuesChecksumChain
                 ? position + header.RecordSize
-                : FindHeader(isHeaderValid ? position : position + RecordHeader.AlignmentBytes);
+                : FindNextHeaderOffset(isHeaderValid ? position : position + WalRecordHeader.AlignmentBytes);
             _damagedRanges.Add(new DamagedRange(position, nextOffset, continuesChecksumChain ? header : null, _records.Count));
-            _lastChecksum = continuesChecksumChain ? header.Checksum : null;
+            _lastChecksum = continuesChecksumChain ? header.HeaderChecksum : null;
             if (nextOffset >= _reader.Length)
                 return;
             position = nextOffset;
-            _validEnd = Math.Max(_validEnd, position);
+            _validEndOffset = Math.Max(_validEndOffset, position);
         }
     }
 
     private SegmentScanResult BuildResult()
     {
         int tornIndex = _damagedRanges.FindIndex(range => range.Offset >= _latestWriteOffset);
-        int keptRecordCount = tornIndex >= 0 ? _damagedRanges[tornIndex].RecordsBefore : _records.Count;
-        long firstInvalidOffset = tornIndex >= 0 ? _damagedRanges[tornIndex].Offset : _validEnd;
-        int recordsBeforeLastDamage = tornIndex > 0 ? _damagedRanges[tornIndex - 1].RecordsBefore : 0;
+        int keptRecordCount = tornIndex >= 0 ? _damagedRanges[tornIndex].PrecedingRecordCount : _records.Count;
+        long firstInvalidOffset = tornIndex >= 0 ? _damagedRanges[tornIndex].Offset : _validEndOffset;
+        int recordsBeforeLastDamage = tornIndex > 0 ? _damagedRanges[tornIndex - 1].PrecedingRecordCount : 0;
         if (tornIndex >= 0)
         {
             while (keptRecordCount > recordsBeforeLastDamage && !_records[keptRecordCount - 1].Header.EndsBatch)
@@ -79,24 +79,24 @@ internal sealed class SegmentScanner
 
         bool hasDroppedRecords = keptRecordCount < _records.Count;
         _records.RemoveRange(keptRecordCount, _records.Count - keptRecordCount);
-        long endOffset = keptRecordCount > 0 ? _records[^1].Offset + _records[^1].Header.RecordSize : SegmentHeader.HeaderAreaBytes;
-        uint lastChecksum = keptRecordCount > 0 ? _records[^1].Header.Checksum : _checksumSeed;
-        if (_damagedRanges.Count > 0 && _damagedRanges[^1].RecordsBefore == keptRecordCount)
+        long endOffset = keptRecordCount > 0 ? _records[^1].Offset + _records[^1].Header.RecordSize : WalSegmentHeader.HeaderAreaBytes;
+        uint lastChecksum = keptRecordCount > 0 ? _records[^1].Header.HeaderChecksum : _checksumSeed;
+        if (_damagedRanges.Count > 0 && _damagedRanges[^1].PrecedingRecordCount == keptRecordCount)
         {
             endOffset = _damagedRanges[^1].EndOffset;
-            lastChecksum = _damagedRanges[^1].IntactHeader?.Checksum ?? lastChecksum;
+            lastChecksum = _damagedRanges[^1].IntactHeader?.HeaderChecksum ?? lastChecksum;
         }
 
-        bool isSealed = keptRecordCount > 0 && _records[^1].Header.Type == RecordType.Seal;
+        bool isSealed = keptRecordCount > 0 && _records[^1].Header.Type == WalRecordType.Seal;
         return new SegmentScanResult
         {
             Records = _records,
             DamagedRanges = _damagedRanges,
-            EndOffset = endOffset,
-            LastChecksum = lastChecksum,
-            TornWriteEnd = Math.Max(endOffset, _validEnd),
+            NextRecordOffset = endOffset,
+            LastHeaderChecksum = lastChecksum,
+            TornWriteEnd = Math.Max(endOffset, _validEndOffset),
             HasUnreadableEnd = !isSealed && (IsUnreadable(endOffset) || IsUnreadable(firstInvalidOffset)),
-            IsTorn = !isSealed && (hasDroppedRecords || _validEnd > endOffset || !IsZero(endOffset)),
+            HasTornWrite = !isSealed && (hasDroppedRecords || _validEndOffset > endOffset || !IsZero(endOffset)),
         };
     }
 
@@ -105,47 +105,47 @@ internal sealed class SegmentScanner
     {
         if (offset >= _reader.Length)
             return false;
-        int size = TryReadHeader(offset, out RecordHeader header) ? header.RecordSize : RecordHeader.SizeBytes;
+        int size = TryReadHeader(offset, out WalRecordHeader header) ? header.RecordSize : WalRecordHeader.SizeBytes;
         return _reader.IsUnreadable(offset, Math.Min(size, _reader.Length - offset));
     }
 
     private bool IsZero(long offset)
     {
-        int count = (int)Math.Min(RecordHeader.SizeBytes, _reader.Length - offset);
+        int count = (int)Math.Min(WalRecordHeader.SizeBytes, _reader.Length - offset);
         return count <= 0 || _reader.Get(offset, count).IndexOfAnyExcept((byte)0) < 0;
     }
 
-    private bool TryReadHeader(long offset, out RecordHeader header)
+    private bool TryReadHeader(long offset, out WalRecordHeader header)
     {
         header = default;
-        return offset + RecordHeader.SizeBytes <= _reader.Length
-            && RecordHeader.TryRead(_reader.Get(offset, RecordHeader.SizeBytes), _checksumSeed, offset, out header)
+        return offset + WalRecordHeader.SizeBytes <= _reader.Length
+            && WalRecordHeader.TryRead(_reader.Get(offset, WalRecordHeader.SizeBytes), _checksumSeed, offset, out header)
             && offset + header.RecordSize <= _reader.Length;
     }
 
-    private bool TryReadPayload(long offset, RecordHeader header, out byte[]? payload)
+    private bool TryReadPayload(long offset, WalRecordHeader header, out byte[]? payload)
     {
-        ReadOnlySpan<byte> storedPayload = _reader.Get(offset, header.RecordSize)[RecordHeader.SizeBytes..];
+        ReadOnlySpan<byte> storedPayload = _reader.Get(offset, header.RecordSize)[WalRecordHeader.SizeBytes..];
         payload = null;
         if (Crc32C.Compute(storedPayload) != header.PayloadChecksum)
             return false;
-        if (header.Type is RecordType.State or RecordType.GroupStart)
+        if (header.Type is WalRecordType.State or WalRecordType.GroupStart)
             payload = storedPayload[..header.PayloadLength].ToArray();
         return true;
     }
 
-    private long FindHeader(long offset)
+    private long FindNextHeaderOffset(long offset)
     {
-        while (offset < _reader.WrittenEnd && offset + RecordHeader.SizeBytes <= _reader.Length)
+        while (offset < _reader.WrittenEndOffset && offset + WalRecordHeader.SizeBytes <= _reader.Length)
         {
-            ReadOnlySpan<byte> chunk = _reader.GetAtLeast(offset, RecordHeader.SizeBytes);
-            int candidateOffset = RecordHeader.FindPossibleHeader(chunk);
+            ReadOnlySpan<byte> chunk = _reader.GetAtLeast(offset, WalRecordHeader.SizeBytes);
+            int candidateOffset = WalRecordHeader.FindPossibleHeader(chunk);
             offset += candidateOffset;
-            if (candidateOffset + RecordHeader.SizeBytes > chunk.Length)
+            if (candidateOffset + WalRecordHeader.SizeBytes > chunk.Length)
                 continue;
             if (TryReadHeader(offset, out _))
                 return offset;
-            offset += RecordHeader.AlignmentBytes;
+            offset += WalRecordHeader.AlignmentBytes;
         }
 
         return _reader.Length;

@@ -10,13 +10,13 @@ internal sealed class WalReplayer
 {
     // For each group, the number of findings when a record last confirmed its counters.
     private readonly Dictionary<long, int> _damageCountAtLastCounterCheck = [];
-    private int _groupStartCount;
+    private int _groupStartRecordCount;
     private int _unidentifiedDamageCount;
     private int _unidentifiedDamageAtSegmentStart;
     private bool? _isFirstSegmentStartIntact;
 
     /// <summary>The oldest segment needed. Reading starts there, even if that segment is missing.</summary>
-    public long OldestSegment { get; set; }
+    public long OldestNeededSegment { get; set; }
 
     public SortedDictionary<long, WalGroupIndex> Groups { get; } = [];
 
@@ -28,20 +28,20 @@ internal sealed class WalReplayer
             group =>
                 DamageCollector.HasLostState(group) || DamageCollector.HasUnknownLossFrom(_damageCountAtLastCounterCheck.GetValueOrDefault(group)))];
 
-    public void Apply(Segment segment, SegmentScanResult scan)
+    public void Apply(WalSegment segment, SegmentScanResult scan)
     {
         _isFirstSegmentStartIntact ??= scan.HasIntactStartRecords;
         int damageIndex = 0;
         for (int i = 0; i <= scan.Records.Count; i++)
         {
-            while (damageIndex < scan.DamagedRanges.Count && scan.DamagedRanges[damageIndex].RecordsBefore == i)
+            while (damageIndex < scan.DamagedRanges.Count && scan.DamagedRanges[damageIndex].PrecedingRecordCount == i)
                 Apply(segment, scan.DamagedRanges[damageIndex++]);
             if (i < scan.Records.Count)
                 Apply(segment, scan.Records[i]);
         }
     }
 
-    private void Apply(Segment segment, DamagedRange range)
+    private void Apply(WalSegment segment, DamagedRange range)
     {
         long bytes = range.EndOffset - range.Offset;
         if (range.IntactHeader is not { } header)
@@ -54,49 +54,49 @@ internal sealed class WalReplayer
 
         string payloadDescription = $"the payload of record {header.Type} of group {header.GroupId}, index {header.Index}, is damaged";
         DamageCollector.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, payloadDescription, lossIsKnown: true);
-        if (header.Type == RecordType.Entry)
+        if (header.Type == WalRecordType.Entry)
         {
             ApplyEntry(segment, new ScannedRecord(range.Offset, header, null));
             DamageCollector.RecordLostEntries(header.GroupId, header.Index, header.Index);
         }
-        else if (header.Type == RecordType.Repair)
+        else if (header.Type == WalRecordType.Repair)
         {
             DamageCollector.RecordLostEntries(header.GroupId, header.Index, header.Index);
         }
-        else if (header.Type is RecordType.State or RecordType.GroupStart)
+        else if (header.Type is WalRecordType.State or WalRecordType.GroupStart)
         {
             ApplyGroupStart(segment, range.Offset, header);
             // A segment start repeats the state, which may already be known from an earlier segment.
-            CheckStateCounter(GetOrAddGroup(header.GroupId), header.StateCounter);
+            CheckStateWriteCount(GetOrAddGroup(header.GroupId), header.StateWriteCount);
         }
     }
 
-    private void Apply(Segment segment, ScannedRecord record)
+    private void Apply(WalSegment segment, ScannedRecord record)
     {
-        RecordHeader header = record.Header;
+        WalRecordHeader header = record.Header;
         switch (header.Type)
         {
-            case RecordType.SegmentStart:
-                _groupStartCount = 0;
+            case WalRecordType.SegmentStart:
+                _groupStartRecordCount = 0;
                 _unidentifiedDamageAtSegmentStart = _unidentifiedDamageCount;
                 break;
-            case RecordType.Entry:
+            case WalRecordType.Entry:
                 ApplyEntry(segment, record);
                 break;
-            case RecordType.Repair:
-                GetOrAddGroup(header.GroupId).Replace(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
+            case WalRecordType.Repair:
+                GetOrAddGroup(header.GroupId).ReplaceEntryLocation(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
                 DamageCollector.MarkEntryRepaired(header.GroupId, header.Index);
                 break;
-            case RecordType.State:
+            case WalRecordType.State:
                 SetState(GetOrAddGroup(header.GroupId), record);
                 // A state record counts the earlier entries but does not identify them, so it confirms the group only if none is missing.
-                if (header.EntryCounter == GetOrAddGroup(header.GroupId).EntryCounter)
+                if (header.EntryWriteCount == GetOrAddGroup(header.GroupId).EntryWriteCount)
                     _damageCountAtLastCounterCheck[header.GroupId] = DamageCollector.Count;
                 break;
-            case RecordType.Release:
+            case WalRecordType.Release:
                 GetOrAddGroup(header.GroupId).ReleaseThrough(header.Index);
                 break;
-            case RecordType.GroupStart:
+            case WalRecordType.GroupStart:
                 ApplyGroupStart(segment, record.Offset, header);
                 SetState(GetOrAddGroup(header.GroupId), record);
                 break;
@@ -104,25 +104,25 @@ internal sealed class WalReplayer
                 break;
         }
 
-        bool isStartRecord = header.Type is RecordType.GroupStart or RecordType.SegmentStart;
+        bool isStartRecord = header.Type is WalRecordType.GroupStart or WalRecordType.SegmentStart;
         bool isStartIntact = _unidentifiedDamageCount == _unidentifiedDamageAtSegmentStart;
-        if (isStartRecord && header.EndsBatch && isStartIntact && _groupStartCount >= Groups.Count)
+        if (isStartRecord && header.EndsBatch && isStartIntact && _groupStartRecordCount >= Groups.Count)
             DamageCollector.MarkLossesKnown();
     }
 
-    private void ApplyEntry(Segment segment, ScannedRecord record)
+    private void ApplyEntry(WalSegment segment, ScannedRecord record)
     {
-        RecordHeader header = record.Header;
+        WalRecordHeader header = record.Header;
         WalGroupIndex group = GetOrAddGroup(header.GroupId);
-        int lostEntryCount = (int)(header.EntryCounter - group.EntryCounter - 1);
-        bool isCounterKnown = group.EntryCounter > 0 || _isFirstSegmentStartIntact == true;
+        int lostEntryCount = (int)(header.EntryWriteCount - group.EntryWriteCount - 1);
+        bool isCounterKnown = group.EntryWriteCount > 0 || _isFirstSegmentStartIntact == true;
         if (lostEntryCount > 0 && !DamageCollector.IsEmpty && isCounterKnown)
             AddLostEntries(segment, record.Offset, group, header.Index - lostEntryCount, header.Index - 1);
-        CheckStateCounter(group, header.StateCounter);
+        CheckStateWriteCount(group, header.StateWriteCount);
 
         // Restart the group's log at an entry below its first index. The entries before it were in segments that have been released.
         if (header.Index < group.FirstIndex)
-            group.Reset(header.Index - 1);
+            group.ResetToEmptyAfter(header.Index - 1);
         if (header.Index > group.LastIndex + 1 && !group.IsEmpty)
         {
             throw new StorageCorruptException(
@@ -130,57 +130,57 @@ internal sealed class WalReplayer
         }
 
         group.Add(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
-        group.EntryCounter = header.EntryCounter;
+        group.EntryWriteCount = header.EntryWriteCount;
         _damageCountAtLastCounterCheck[header.GroupId] = DamageCollector.Count;
     }
 
     /// <summary>Reconciles a group with the copy of its bounds and counters at the start of a segment.</summary>
-    private void ApplyGroupStart(Segment segment, long offset, RecordHeader header)
+    private void ApplyGroupStart(WalSegment segment, long offset, WalRecordHeader header)
     {
-        if (header.Type != RecordType.GroupStart)
+        if (header.Type != WalRecordType.GroupStart)
             return;
-        _groupStartCount++;
+        _groupStartRecordCount++;
         if (!Groups.TryGetValue(header.GroupId, out WalGroupIndex? group))
         {
             group = GetOrAddGroup(header.GroupId);
-            group.Reset(header.Tag);
+            group.ResetToEmptyAfter(header.Tag);
             // Entries from before the oldest segment are not needed. Later entries that left no record are lost.
-            if (segment.Header.Sequence > OldestSegment && !DamageCollector.IsEmpty)
+            if (segment.Header.Sequence > OldestNeededSegment && !DamageCollector.IsEmpty)
                 AddLostEntries(segment, offset, group, header.Index + 1, header.Tag);
         }
-        else if ((int)(header.EntryCounter - group.EntryCounter) is > 0 and int lostEntryCount && !DamageCollector.IsEmpty)
+        else if ((int)(header.EntryWriteCount - group.EntryWriteCount) is > 0 and int lostEntryCount && !DamageCollector.IsEmpty)
         {
             AddLostEntries(segment, offset, group, header.Tag - lostEntryCount + 1, header.Tag);
         }
 
         group.ReleaseThrough(header.Index);
-        group.EntryCounter = header.EntryCounter;
+        group.EntryWriteCount = header.EntryWriteCount;
         _damageCountAtLastCounterCheck[header.GroupId] = DamageCollector.Count;
     }
 
     /// <summary>Inserts holes for lost entries, so that reading them fails and later entries keep their indexes.</summary>
-    private void AddLostEntries(Segment segment, long offset, WalGroupIndex group, long firstIndex, long lastIndex)
+    private void AddLostEntries(WalSegment segment, long offset, WalGroupIndex group, long firstIndex, long lastIndex)
     {
         firstIndex = Math.Max(firstIndex, group.IsEmpty ? 1 : group.FirstIndex);
         if (group.IsEmpty || firstIndex > group.LastIndex + 1)
-            group.Reset(firstIndex - 1);
+            group.ResetToEmptyAfter(firstIndex - 1);
         for (long index = firstIndex; index <= lastIndex; index++)
-            group.AddLostEntry(segment, index, offset, OldestSegment);
+            group.AddLostEntry(segment, index, offset, OldestNeededSegment);
         DamageCollector.RecordLostEntries(group.GroupId, firstIndex, lastIndex);
     }
 
     private void SetState(WalGroupIndex group, ScannedRecord record)
     {
-        group.State = record.Payload ?? [];
-        group.StateCounter = record.Header.StateCounter;
+        group.StateBlob = record.Payload ?? [];
+        group.StateWriteCount = record.Header.StateWriteCount;
         DamageCollector.MarkStateReplaced(group.GroupId);
     }
 
-    private void CheckStateCounter(WalGroupIndex group, uint stateCounter)
+    private void CheckStateWriteCount(WalGroupIndex group, uint stateCounter)
     {
-        if (stateCounter != group.StateCounter && !DamageCollector.IsEmpty)
+        if (stateCounter != group.StateWriteCount && !DamageCollector.IsEmpty)
             DamageCollector.RecordLostState(group.GroupId);
-        group.StateCounter = stateCounter;
+        group.StateWriteCount = stateCounter;
     }
 
     private WalGroupIndex GetOrAddGroup(long groupId)

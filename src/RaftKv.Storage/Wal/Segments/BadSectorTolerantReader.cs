@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Wal;
 internal sealed class BadSectorTolerantReader(IStorageFile file)
 {
     /// <summary>The value that replaces each unreadable byte.</summary>
-    public const byte Filler = 0xFF;
+    public const byte UnreadableByteFiller = 0xFF;
 
     // The unit in which systems read, so one bad sector makes its whole block unreadable.
     private const int BlockBytes = 4096;
@@ -32,7 +32,7 @@ internal sealed class BadSectorTolerantReader(IStorageFile file)
             {
                 if (_unreadableBlocks.Add(blockIndex) && _unreadableBlocks.Count > UnreadableBlocksMax)
                     file.ReadExactly(offset, destination[..size]);
-                destination[..size].Fill(Filler);
+                destination[..size].Fill(UnreadableByteFiller);
             }
             offset += size;
             destination = destination[size..];

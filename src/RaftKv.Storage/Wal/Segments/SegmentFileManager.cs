@@ -34,7 +34,8 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
 
     /// <summary>Durably deletes the segment files outside an inclusive range. They must be closed, and must not be spares.</summary>
     public void DeleteSegmentsOutside(long firstSequence, long lastSequence) =>
-        directory.DeleteAll(name => SegmentHeader.TryParseFileName(name, out long sequence) && (sequence < firstSequence || sequence > lastSequence));
+        directory.DeleteMatchingDurably(
+            name => WalSegmentHeader.TryParseFileName(name, out long sequence) && (sequence < firstSequence || sequence > lastSequence));
 
     /// <summary>Marks a damaged file to be deleted instead of reused, because the device may have caused the damage.</summary>
     public void MarkDamaged(string name)
@@ -49,7 +50,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         bool isReusable;
         lock (_gate)
         {
-            isReusable = !_damagedFiles.Remove(name) && string.CompareOrdinal(name, SegmentHeader.FileName(FirstReusableSegment)) >= 0;
+            isReusable = !_damagedFiles.Remove(name) && string.CompareOrdinal(name, WalSegmentHeader.FileName(FirstReusableSegment)) >= 0;
             if (isReusable && _spareFileNames.Count < options.SpareSegmentsMax)
             {
                 _spareFileNames.Add(name);
@@ -61,7 +62,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         {
             directory.Delete(name);
         }
-        catch (StorageIoException error) when (IsBusy(error))
+        catch (StorageIoException error) when (IsFileInUseError(error))
         {
             // The file stays, as it would after a crash at this point. A damaged file is left for the next open to handle.
             lock (_gate)
@@ -76,23 +77,23 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     /// Creates a segment whose name, header and space are durable. A reused file keeps its old records, but the new seed invalidates them.
     /// </summary>
     /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and the call can be retried.</exception>
-    public Segment Prepare(long identity, long sequence, long neededBytes)
+    public WalSegment PrepareDurableSegment(long identity, long sequence, long neededBytes)
     {
-        string name = SegmentHeader.FileName(sequence);
+        string name = WalSegmentHeader.FileName(sequence);
         IStorageFile file = OpenForReuse(name);
         try
         {
-            long length = Math.Max(options.SegmentBytes, (neededBytes + SegmentHeader.HeaderAreaBytes - 1) & -SegmentHeader.HeaderAreaBytes);
+            long length = Math.Max(options.SegmentBytes, (neededBytes + WalSegmentHeader.HeaderAreaBytes - 1) & -WalSegmentHeader.HeaderAreaBytes);
             if (file.Length != length)
                 file.SetLength(length);
             _isLowOnSpace = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
-            SegmentHeader header = new(identity, sequence, length);
-            byte[] headerArea = new byte[SegmentHeader.HeaderAreaBytes + RecordHeader.SizeBytes];
-            header.Write(headerArea.AsSpan(0, SegmentHeader.HeaderAreaBytes));
+            WalSegmentHeader header = new(identity, sequence, length);
+            byte[] headerArea = new byte[WalSegmentHeader.HeaderAreaBytes + WalRecordHeader.SizeBytes];
+            header.Write(headerArea.AsSpan(0, WalSegmentHeader.HeaderAreaBytes));
             file.Write(0, headerArea);
             FlushNewSegment(file);
             directory.Flush();
-            return new Segment(header, file);
+            return new WalSegment(header, file);
         }
         catch (StorageFullException)
         {
@@ -117,7 +118,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
             return directory.Exists(copyName) ? copyName : null;
         string temporaryName = copyName + ".new";
         using (IStorageFile sourceFile = directory.Open(name))
-        using (IStorageFile targetFile = TemporaryFile.Create(directory, temporaryName))
+        using (IStorageFile targetFile = AtomicFileWriter.CreateTemporary(directory, temporaryName))
         {
             BadSectorTolerantReader reader = new(sourceFile);
             byte[] buffer = new byte[CopyBufferBytes];
@@ -129,15 +130,15 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
             }
             targetFile.Flush();
         }
-        TemporaryFile.Commit(directory, temporaryName, copyName, overwrite: false);
+        AtomicFileWriter.RenameDurably(directory, temporaryName, copyName, overwrite: false);
         return copyName;
     }
 
     /// <inheritdoc cref="WriteAheadLog.DeleteDamagedSegments"/>
     public IReadOnlyList<string> DeleteDamagedCopies() =>
-        directory.DeleteAll(static name => name.Contains(DamagedCopySuffix, StringComparison.Ordinal));
+        directory.DeleteMatchingDurably(static name => name.Contains(DamagedCopySuffix, StringComparison.Ordinal));
 
-    public static long GenerateIdentity()
+    public static long GenerateLogIdentity()
     {
         Span<byte> bytes = stackalloc byte[sizeof(long)];
         RandomNumberGenerator.Fill(bytes);
@@ -171,19 +172,19 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
 
         if (spareName == name)
             return directory.Open(name);
-        return spareName is not null && TryTakeSpare(spareName, name) ? directory.Open(name) : directory.Create(name);
+        return spareName is not null && TryRenameSpareFile(spareName, name) ? directory.Open(name) : directory.Create(name);
     }
 
     // Renames a spare file, or returns false if another program, such as a backup agent, has it open. The caller then creates a new file, and the
     // busy spare is tried last in future.
-    private bool TryTakeSpare(string spareName, string name)
+    private bool TryRenameSpareFile(string spareName, string name)
     {
         bool isTaken = true;
         try
         {
             directory.RenameNew(spareName, name);
         }
-        catch (StorageIoException error) when (IsBusy(error))
+        catch (StorageIoException error) when (IsFileInUseError(error))
         {
             isTaken = false;
         }
@@ -198,5 +199,6 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         return isTaken;
     }
 
-    private static bool IsBusy(StorageIoException error) => error.InnerException is { } cause && RetryingFileOperations.IsBusy(cause);
+    private static bool IsFileInUseError(StorageIoException error) =>
+        error.InnerException is { } cause && RetryingFileOperations.IsFileInUseError(cause);
 }

@@ -8,13 +8,13 @@ namespace RaftKv.Storage.Wal;
 internal sealed class SegmentPreallocator(SegmentFileManager files, long identity) : IDisposable
 {
     private Thread? _prepareThread;
-    private Segment? _preparedSegment;
+    private WalSegment? _preparedSegment;
     private StorageFailedException? _failure;
     private volatile bool _isDiskFull;
     private volatile bool _isRetryRequested;
 
     /// <summary>Whether the last attempt to prepare a segment found disk space. Thread-safe.</summary>
-    public bool HasRoom => !_isDiskFull;
+    public bool HasDiskSpace => !_isDiskFull;
 
     /// <summary>Lets <see cref="BeginPrepare"/> try once more after it found no room.</summary>
     public void RequestRetry() => _isRetryRequested = true;
@@ -44,33 +44,33 @@ internal sealed class SegmentPreallocator(SegmentFileManager files, long identit
     /// <summary>Returns a segment of at least the given size: the prepared segment if it is large enough, or else a new one.</summary>
     /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and the call can be retried.</exception>
     /// <exception cref="StorageFailedException">A flush failed, in this call or in the background.</exception>
-    public Segment Take(long sequence, long neededBytes)
+    public WalSegment TakeOrCreateSegment(long sequence, long neededBytes)
     {
         WaitForPreparation();
         if (_failure is not null)
             throw new StorageFailedException(_failure.Message, _failure);
-        Segment? preparedSegment = _preparedSegment;
+        WalSegment? preparedSegment = _preparedSegment;
         _preparedSegment = null;
         if (preparedSegment is not null && preparedSegment.Header.FileBytes >= neededBytes)
             return preparedSegment;
         preparedSegment?.Dispose();
-        Segment newSegment = files.Prepare(identity, sequence, neededBytes);
+        WalSegment newSegment = files.PrepareDurableSegment(identity, sequence, neededBytes);
         _isDiskFull = false;
         return newSegment;
     }
 
     /// <summary>Puts back a segment that was taken, if switching to it failed.</summary>
-    public void Return(Segment segment) => _preparedSegment = segment;
+    public void ReturnUnusedSegment(WalSegment segment) => _preparedSegment = segment;
 
     /// <summary>Closes the prepared segment, if there is one. Its file stays.</summary>
-    public void Discard()
+    public void DiscardPreparedSegment()
     {
         WaitForPreparation();
         _preparedSegment?.Dispose();
         _preparedSegment = null;
     }
 
-    public void Dispose() => Discard();
+    public void Dispose() => DiscardPreparedSegment();
 
     private void WaitForPreparation()
     {
@@ -82,7 +82,7 @@ internal sealed class SegmentPreallocator(SegmentFileManager files, long identit
     {
         try
         {
-            _preparedSegment = files.Prepare(identity, sequence, 0);
+            _preparedSegment = files.PrepareDurableSegment(identity, sequence, 0);
             _isDiskFull = false;
         }
         catch (StorageFailedException error)

@@ -36,7 +36,7 @@ internal sealed class FlushCountFile : IDisposable
         if (!directory.Exists(FileName))
             return;
         using IStorageFile file = directory.Open(FileName);
-        long[] flushCounts = [.. Enumerable.Range(0, BlockCount).Select(block => Read(file, block))];
+        long[] flushCounts = [.. Enumerable.Range(0, BlockCount).Select(block => ReadFlushCountFromBlock(file, block))];
         (FlushCount, _olderBlockIndex) = (flushCounts.Max(), flushCounts[0] <= flushCounts[1] ? 0 : 1);
     }
 
@@ -46,7 +46,7 @@ internal sealed class FlushCountFile : IDisposable
     public string Path => System.IO.Path.Combine(_directory.Path, FileName);
 
     /// <summary>Records that the store has completed a flush.</summary>
-    public void Record(long flushCount)
+    public void RecordCompletedFlush(long flushCount)
     {
         _file ??= Open();
         bool shouldFlushFile = !_hasWritten || flushCount % RecordsPerFileFlush == 0;
@@ -82,7 +82,7 @@ internal sealed class FlushCountFile : IDisposable
         }
     }
 
-    private long Read(IStorageFile file, int block)
+    private long ReadFlushCountFromBlock(IStorageFile file, int block)
     {
         if (file.Length < (block * BlockBytes) + RecordBytes)
             return 0;

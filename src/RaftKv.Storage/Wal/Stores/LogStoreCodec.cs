@@ -12,7 +12,7 @@ internal static class LogStoreCodec
     /// <summary>The group whose hard state counts the flushes, for <see cref="FlushCountFile"/>. It is not in the list.</summary>
     public const long FlushCountGroupId = long.MaxValue - 2;
 
-    public const byte Version = 1;
+    public const byte FormatVersion = 1;
 
     private const int ChecksumBytes = 4;
     private const int EntryHeaderBytes = ChecksumBytes + 9;
@@ -36,7 +36,7 @@ internal static class LogStoreCodec
 
     public static byte[] WriteState(long groupId, LogStoreGroupState group)
     {
-        byte[] record = [.. new byte[StateHeaderBytes], .. group.State.Span];
+        byte[] record = [.. new byte[StateHeaderBytes], .. group.StateBlob.Span];
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes), group.FirstIndex);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes + 8), group.LastIndex);
         WriteChecksum(record, groupId, 0);
@@ -52,7 +52,7 @@ internal static class LogStoreCodec
     public static byte[] WriteManifest(long identity, IReadOnlyList<long> groupIds)
     {
         byte[] record = new byte[ManifestHeaderBytes + (groupIds.Count * sizeof(long))];
-        record[ChecksumBytes] = Version;
+        record[ChecksumBytes] = FormatVersion;
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes + 1), identity);
         for (int i = 0; i < groupIds.Count; i++)
             BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ManifestHeaderBytes + (i * sizeof(long))), groupIds[i]);

@@ -12,7 +12,7 @@ internal sealed class LogStoreGroupState(long firstIndex, ReadOnlyMemory<byte> s
     /// <summary>One before <see cref="FirstIndex"/> when there is no entry.</summary>
     public long LastIndex { get; private set; } = firstIndex - 1;
 
-    public ReadOnlyMemory<byte> State { get; set; } = state;
+    public ReadOnlyMemory<byte> StateBlob { get; set; } = state;
 
     /// <summary>Whether the store may have leftover entries, because the hard state with the group's bounds was lost.</summary>
     public bool MayHaveOrphanEntries { get; init; }
@@ -21,7 +21,7 @@ internal sealed class LogStoreGroupState(long firstIndex, ReadOnlyMemory<byte> s
 
     public static LogStoreGroupState Empty { get; } = new(1, default);
 
-    public LogStoreGroupState Copy() => new(FirstIndex, State) { LastIndex = LastIndex, _tagRuns = [.. _tagRuns] };
+    public LogStoreGroupState Copy() => new(FirstIndex, StateBlob) { LastIndex = LastIndex, _tagRuns = [.. _tagRuns] };
 
     public long TagAt(long index) => _tagRuns.FindLast(run => run.FirstIndex <= index).Tag;
 

@@ -13,7 +13,7 @@ internal sealed class GroupCommitQueue(Func<long> getWriteBytesMax, Action<List<
     private bool _hasActiveWriter;
 
     /// <summary>Returns when the request has an outcome, whichever thread wrote it.</summary>
-    public void Submit(WalAppendRequest request)
+    public void SubmitAndWait(WalAppendRequest request)
     {
         bool isWriter;
         lock (_gate)

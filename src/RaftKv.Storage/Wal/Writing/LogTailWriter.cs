@@ -6,54 +6,54 @@ namespace RaftKv.Storage.Wal;
 internal sealed class LogTailWriter
 {
     // The largest write that triggers WriteZerosAhead. Larger writes amortize the cost of new blocks on their own.
-    private const int ShortWriteBytesMax = 16 << 10;
+    private const int ZeroAheadTriggerBytesMax = 16 << 10;
 
     private static readonly byte[] Zeros = new byte[128 << 10];
 
-    private long _dirtyEnd;
+    private long _unflushedEndOffset;
 
     // The file has never been written beyond this offset.
-    private long _writtenEnd;
+    private long _everWrittenEndOffset;
 
     public LogTailWriter(RecoveredLog recovered)
     {
         Segment = recovered.Segments[^1];
-        Position = recovered.EndOffset;
-        LastChecksum = recovered.LastChecksum;
-        HasStartRecords = recovered.HasStartRecords;
-        SealChecksum = recovered.SealChecksum;
-        _dirtyEnd = recovered.TornWriteEnd;
-        _writtenEnd = Segment.File.WrittenEnd;
+        NextRecordOffset = recovered.NextRecordOffset;
+        LastHeaderChecksum = recovered.LastHeaderChecksum;
+        HasSegmentStartRecords = recovered.HasSegmentStartRecords;
+        PreviousSegmentSealChecksum = recovered.PreviousSegmentSealChecksum;
+        _unflushedEndOffset = recovered.TornWriteEnd;
+        _everWrittenEndOffset = Segment.File.WrittenEnd;
     }
 
-    public Segment Segment { get; private set; }
+    public WalSegment Segment { get; private set; }
 
-    public long Position { get; private set; }
+    public long NextRecordOffset { get; private set; }
 
-    public uint LastChecksum { get; private set; }
+    public uint LastHeaderChecksum { get; private set; }
 
     /// <summary>Whether the segment's start records, which repeat the groups' states, have been written.</summary>
-    public bool HasStartRecords { get; private set; }
+    public bool HasSegmentStartRecords { get; private set; }
 
     /// <summary>The header checksum of the seal of the segment before.</summary>
-    public uint SealChecksum { get; private set; }
+    public uint PreviousSegmentSealChecksum { get; private set; }
 
     /// <summary>Whether every byte that was written is durable.</summary>
-    public bool IsFlushed => _dirtyEnd <= Position;
+    public bool IsFlushed => _unflushedEndOffset <= NextRecordOffset;
 
     /// <summary>Bytes of records that still fit, with room kept for the seal and the zero header after it.</summary>
-    public long FreeBytes => Segment.Header.FileBytes - Position - (2 * RecordHeader.SizeBytes);
+    public long FreeBytesInSegment => Segment.Header.FileBytes - NextRecordOffset - (2 * WalRecordHeader.SizeBytes);
 
     /// <summary>Zeroes the remains of an unfinished write, so that they can never be read as the continuation of a later write.</summary>
     public void ZeroTornWrite()
     {
-        if (_dirtyEnd <= Position)
+        if (_unflushedEndOffset <= NextRecordOffset)
             return;
-        long end = Math.Min(_dirtyEnd + RecordHeader.SizeBytes, Segment.Header.FileBytes);
-        for (long offset = Position; offset < end; offset += Zeros.Length)
+        long end = Math.Min(_unflushedEndOffset + WalRecordHeader.SizeBytes, Segment.Header.FileBytes);
+        for (long offset = NextRecordOffset; offset < end; offset += Zeros.Length)
             Segment.File.Write(offset, Zeros.AsSpan(0, (int)Math.Min(Zeros.Length, end - offset)));
         Segment.File.Flush();
-        _dirtyEnd = Position;
+        _unflushedEndOffset = NextRecordOffset;
     }
 
     /// <summary>
@@ -71,24 +71,24 @@ internal sealed class LogTailWriter
         for (int offset = 0; offset < records.Length;)
         {
             Span<byte> record = records[offset..];
-            RecordHeader header = RecordHeader.Read(record);
+            WalRecordHeader header = WalRecordHeader.ReadUnchecked(record);
             int nextOffset = offset + header.RecordSize;
             bool endsBatch = nextOffset == batchEnds[batch];
             batch += endsBatch ? 1 : 0;
-            bool advancesCounter = header.Type is RecordType.Entry or RecordType.State or RecordType.Repair;
+            bool advancesCounter = header.Type is WalRecordType.Entry or WalRecordType.State or WalRecordType.Repair;
             (uint entryCounter, uint stateCounter) = advancesCounter
                 ? pendingGroups.CountRecord(header.Type, header.GroupId)
-                : (header.EntryCounter, header.StateCounter);
+                : (header.EntryWriteCount, header.StateWriteCount);
             header = header with
             {
-                PreviousChecksum = lastChecksum,
+                PreviousHeaderChecksum = lastChecksum,
                 OffsetInWrite = start + offset,
-                EntryCounter = entryCounter,
-                StateCounter = stateCounter,
-                Flags = endsBatch ? header.Flags | RecordFlags.EndOfBatch : header.Flags & ~RecordFlags.EndOfBatch,
+                EntryWriteCount = entryCounter,
+                StateWriteCount = stateCounter,
+                Flags = endsBatch ? header.Flags | WalRecordFlags.EndOfBatch : header.Flags & ~WalRecordFlags.EndOfBatch,
             };
-            header.Write(record);
-            lastChecksum = RecordHeader.WriteChecksum(record, Segment.Header.ChecksumSeed, Position + start + offset);
+            header.WriteWithoutChecksum(record);
+            lastChecksum = WalRecordHeader.WriteChecksum(record, Segment.Header.ChecksumSeed, NextRecordOffset + start + offset);
             offset = nextOffset;
         }
 
@@ -100,21 +100,21 @@ internal sealed class LogTailWriter
     /// <param name="lastChecksum">What <see cref="FinalizeHeaders"/> returned.</param>
     public void Commit(ReadOnlySpan<byte> recordsAndZeros, uint lastChecksum)
     {
-        Write(0, recordsAndZeros);
-        if (recordsAndZeros.Length <= ShortWriteBytesMax && _dirtyEnd > _writtenEnd)
+        WriteWithoutFlush(0, recordsAndZeros);
+        if (recordsAndZeros.Length <= ZeroAheadTriggerBytesMax && _unflushedEndOffset > _everWrittenEndOffset)
             WriteZerosAhead();
-        Commit(recordsAndZeros.Length - RecordHeader.SizeBytes, lastChecksum);
+        Commit(recordsAndZeros.Length - WalRecordHeader.SizeBytes, lastChecksum);
     }
 
     /// <summary>Writes one part of a group of records that are flushed together; see <see cref="Commit(int, uint)"/>.</summary>
     /// <param name="start">The part's offset within the whole write.</param>
     /// <param name="records">Stamped records. The last part ends with a zero header.</param>
-    public void Write(int start, ReadOnlySpan<byte> records)
+    public void WriteWithoutFlush(int start, ReadOnlySpan<byte> records)
     {
         // A write begins where nothing is left of a failed one, and its parts have no gaps.
-        Invariant.Check(start == 0 ? IsFlushed : _dirtyEnd == Position + start);
-        _dirtyEnd = Position + start + records.Length;
-        Segment.File.Write(Position + start, records);
+        Invariant.Check(start == 0 ? IsFlushed : _unflushedEndOffset == NextRecordOffset + start);
+        _unflushedEndOffset = NextRecordOffset + start + records.Length;
+        Segment.File.Write(NextRecordOffset + start, records);
     }
 
     /// <summary>Makes what was written durable.</summary>
@@ -123,36 +123,36 @@ internal sealed class LogTailWriter
     public void Commit(int length, uint lastChecksum)
     {
         Segment.File.Flush();
-        Position += length;
-        _dirtyEnd = Position;
-        LastChecksum = lastChecksum;
-        HasStartRecords = true;
+        NextRecordOffset += length;
+        _unflushedEndOffset = NextRecordOffset;
+        LastHeaderChecksum = lastChecksum;
+        HasSegmentStartRecords = true;
     }
 
     /// <summary>Durably seals this segment, and switches to the next, which is already prepared.</summary>
-    public void SealAndSwitchTo(Segment next, PendingGroupStates pendingGroups)
+    public void SealAndSwitchTo(WalSegment next, PendingGroupStates pendingGroups)
     {
-        Invariant.Check(HasStartRecords && next.Header.Sequence == Segment.Header.Sequence + 1);
+        Invariant.Check(HasSegmentStartRecords && next.Header.Sequence == Segment.Header.Sequence + 1);
         ZeroTornWrite();
         WalBatch sealBatch = new();
-        sealBatch.Add(RecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
+        sealBatch.Add(WalRecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
         uint lastChecksum = FinalizeHeaders(
-            sealBatch.EncodedWithTerminator[..sealBatch.EncodedBytes], [sealBatch.EncodedBytes], pendingGroups, 0, LastChecksum);
+            sealBatch.EncodedWithTerminator[..sealBatch.EncodedBytes], [sealBatch.EncodedBytes], pendingGroups, 0, LastHeaderChecksum);
         Commit(sealBatch.EncodedWithTerminator, lastChecksum);
-        SealChecksum = lastChecksum;
+        PreviousSegmentSealChecksum = lastChecksum;
         Segment = next;
-        Position = SegmentHeader.HeaderAreaBytes;
-        LastChecksum = next.Header.ChecksumSeed;
-        HasStartRecords = false;
-        _dirtyEnd = Position;
-        _writtenEnd = next.File.WrittenEnd;
+        NextRecordOffset = WalSegmentHeader.HeaderAreaBytes;
+        LastHeaderChecksum = next.Header.ChecksumSeed;
+        HasSegmentStartRecords = false;
+        _unflushedEndOffset = NextRecordOffset;
+        _everWrittenEndOffset = next.File.WrittenEnd;
     }
 
     // Writes zeros ahead of the tail. The first write to preallocated space changes the file's block map, so its flush needs an extra device request
     // or journal commit. Zeroing ahead pays that cost once for many flushes. Reused segments do not need it.
     private void WriteZerosAhead()
     {
-        _writtenEnd = Math.Min(_dirtyEnd + Zeros.Length, Segment.Header.FileBytes);
-        Segment.File.Write(_dirtyEnd, Zeros.AsSpan(0, (int)(_writtenEnd - _dirtyEnd)));
+        _everWrittenEndOffset = Math.Min(_unflushedEndOffset + Zeros.Length, Segment.Header.FileBytes);
+        Segment.File.Write(_unflushedEndOffset, Zeros.AsSpan(0, (int)(_everWrittenEndOffset - _unflushedEndOffset)));
     }
 }

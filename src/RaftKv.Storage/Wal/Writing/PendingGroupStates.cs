@@ -11,25 +11,25 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
     public void Add(long groupId) => GetOrAdd(groupId);
 
     /// <summary>Adds a batch, or returns the reason that it is invalid. After a rejection, the caller must rebuild the pending state.</summary>
-    public string? TryAdd(WalBatch batch)
+    public string? AddOrGetRejectionReason(WalBatch batch)
     {
         ReadOnlySpan<byte> remainingBytes = batch.EncodedWithTerminator[..batch.EncodedBytes];
         while (!remainingBytes.IsEmpty)
         {
-            RecordHeader header = RecordHeader.Read(remainingBytes);
+            WalRecordHeader header = WalRecordHeader.ReadUnchecked(remainingBytes);
             remainingBytes = remainingBytes[header.RecordSize..];
             PendingGroupState group = GetOrAdd(header.GroupId);
             string? validationError = header.Type switch
             {
-                RecordType.Entry => group.ValidateIndex(header.GroupId, header.Index),
-                RecordType.Repair when header.Index < group.FirstIndex || header.Index > group.LastIndex =>
+                WalRecordType.Entry => group.ValidateIndex(header.GroupId, header.Index),
+                WalRecordType.Repair when header.Index < group.FirstIndex || header.Index > group.LastIndex =>
                     $"Entry {header.Index} of group {header.GroupId} cannot be repaired: "
                         + $"the log has only entries {group.FirstIndex} to {group.LastIndex}.",
                 _ => null,
             };
             if (validationError is not null)
                 return validationError;
-            if (header.Type == RecordType.Entry)
+            if (header.Type == WalRecordType.Entry)
                 group.AddEntry(header.Index);
         }
 
@@ -37,14 +37,14 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
     }
 
     /// <summary>Counts a record of a group that was already added, and returns the group's counters.</summary>
-    public (uint Entries, uint States) CountRecord(RecordType type, long groupId)
+    public (uint Entries, uint States) CountRecord(WalRecordType type, long groupId)
     {
         PendingGroupState group = _statesByGroup[groupId];
-        if (type == RecordType.Entry)
-            group.EntryCounter++;
-        if (type == RecordType.State)
-            group.StateCounter++;
-        return (group.EntryCounter, group.StateCounter);
+        if (type == WalRecordType.Entry)
+            group.EntryWriteCount++;
+        if (type == WalRecordType.State)
+            group.StateWriteCount++;
+        return (group.EntryWriteCount, group.StateWriteCount);
     }
 
     private PendingGroupState GetOrAdd(long groupId)
@@ -54,8 +54,8 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
         pending = new PendingGroupState();
         if (groups.TryGetValue(groupId, out WalGroupIndex? group))
         {
-            (pending.FirstIndex, pending.LastIndex, pending.EntryCounter, pending.StateCounter) =
-                (group.FirstIndex, group.LastIndex, group.EntryCounter, group.StateCounter);
+            (pending.FirstIndex, pending.LastIndex, pending.EntryWriteCount, pending.StateWriteCount) =
+                (group.FirstIndex, group.LastIndex, group.EntryWriteCount, group.StateWriteCount);
         }
         _statesByGroup.Add(groupId, pending);
         return pending;
@@ -67,9 +67,9 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
 
         public long LastIndex { get; set; }
 
-        public uint EntryCounter { get; set; }
+        public uint EntryWriteCount { get; set; }
 
-        public uint StateCounter { get; set; }
+        public uint StateWriteCount { get; set; }
 
         public string? ValidateIndex(long groupId, long index)
         {

@@ -55,11 +55,11 @@ internal sealed class WalAppendRequest
         return Volatile.Read(ref _state) == StateWriting;
     }
 
-    public void PromoteToWriter() => Wake(StateWriting);
+    public void PromoteToWriter() => SetStateAndWakeCaller(StateWriting);
 
-    public void Complete() => Wake(StateDone);
+    public void Complete() => SetStateAndWakeCaller(StateDone);
 
-    private void Wake(int state)
+    private void SetStateAndWakeCaller(int state)
     {
         if (Interlocked.Exchange(ref _state, state) != StateAsleep)
             return;

@@ -16,14 +16,14 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     // The dead ends, as call sets with their resulting states. Recording them on backtracking is enough, because the set only grows along a path.
     private readonly HashSet<(UInt128 Set, TState State)> _deadEnds = [];
     private readonly Stack<LinearizedCall> _linearizedCalls = new();
-    private readonly CallEventNode _head = new(-1, isEnd: false);
+    private readonly CallEventNode _eventListHead = new(-1, isEnd: false);
     private readonly List<int> _pendingCallIndexes = [];
     private readonly bool[] _isLinearized;
     private UInt128 _linearizedSetHash;
 
     // The position of a suspended search: the state after the chosen calls, and the next candidates.
     private TState _state;
-    private CallEventNode? _cursor;
+    private CallEventNode? _currentEvent;
     private int _nextPendingIndex;
 
     public LinearizationSearch(SequentialModel<TState, TCall, TAnswer> model, IReadOnlyList<TimedCall<TCall, TAnswer>> calls)
@@ -35,7 +35,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         SplittableRandom random = new(0x6C696E656172);
         _callHashes = [.. _calls.Select(_ => new UInt128(random.NextUInt64(), random.NextUInt64()))];
         BuildEventList();
-        (_state, _cursor) = (model.Initial, _head.Next);
+        (_state, _currentEvent) = (model.Initial, _eventListHead.Next);
     }
 
     /// <summary>The calls to linearize.</summary>
@@ -47,12 +47,12 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     /// <summary>Searches until <see cref="StepCount"/> reaches the limit. If the result is undecided, a later call resumes the search.</summary>
     public LinearizabilityOutcome Run(long stepsMax)
     {
-        (TState state, CallEventNode? cursor, int pendingIndex) = (_state, _cursor, _nextPendingIndex);
-        while (_head.Next is not null)
+        (TState state, CallEventNode? cursor, int pendingIndex) = (_state, _currentEvent, _nextPendingIndex);
+        while (_eventListHead.Next is not null)
         {
             if (StepCount >= stepsMax)
             {
-                (_state, _cursor, _nextPendingIndex) = (state, cursor, pendingIndex);
+                (_state, _currentEvent, _nextPendingIndex) = (state, cursor, pendingIndex);
                 return LinearizabilityOutcome.Undecided;
             }
             LinearizedCall chosenCall;
@@ -78,7 +78,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
                 continue;
             }
             _linearizedCalls.Push(chosenCall);
-            (cursor, pendingIndex) = (_head.Next, 0);
+            (cursor, pendingIndex) = (_eventListHead.Next, 0);
         }
         return LinearizabilityOutcome.Linearizable;
     }
@@ -104,7 +104,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         TState nextState = _model.Apply(state, _calls[callIndex].Call, out TAnswer expectedResponse);
         if (!_calls[callIndex].IsPending && !_model.Agrees(expectedResponse, _calls[callIndex].Answer!))
             return false;
-        if (_calls[callIndex].IsPending && IsRedundant(callIndex, state, nextState))
+        if (_calls[callIndex].IsPending && IsRedundantPendingCall(callIndex, state, nextState))
             return false;
         UInt128 setHash = _linearizedSetHash ^ _callHashes[callIndex];
         if (_deadEnds.Contains((setHash, nextState)))
@@ -116,7 +116,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
 
     // Prunes a call with an unknown outcome in two cases: it changes nothing, or it overwrites the effect of the previous call with an unknown
     // outcome. In the second case, the path without that previous call reaches the same state, and has at least the same choices.
-    private bool IsRedundant(int callIndex, TState state, TState nextState) => nextState.Equals(state)
+    private bool IsRedundantPendingCall(int callIndex, TState state, TState nextState) => nextState.Equals(state)
         || (_linearizedCalls.TryPeek(out LinearizedCall lastCall) && lastCall.StartEvent is null
             && _model.Apply(lastCall.StateBefore, _calls[callIndex].Call, out _).Equals(nextState));
 
@@ -143,7 +143,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
 
     private CallEventNode FindFirstEndEvent()
     {
-        CallEventNode cursor = _head.Next!;
+        CallEventNode cursor = _eventListHead.Next!;
         while (!cursor.IsEnd)
             cursor = cursor.Next!;
         return cursor;
@@ -164,7 +164,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
             entries.Add(startEvent);
             entries.Add(startEvent.MatchingEvent);
         }
-        CallEventNode lastNode = _head;
+        CallEventNode lastNode = _eventListHead;
         // Starts sort before ends, so a call that begins when another ends overlaps it.
         foreach (CallEventNode entry in entries.OrderBy(entry => entry.IsEnd ? _calls[entry.CallIndex].Ended : _calls[entry.CallIndex].Started)
             .ThenBy(entry => entry.IsEnd))

@@ -103,9 +103,9 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         }
     }
 
-    void ISnapshotSink.Complete() => End(null);
+    void ISnapshotSink.Complete() => EndFetch(null);
 
-    void ISnapshotSink.Abort(string reason) => End(reason);
+    void ISnapshotSink.Abort(string reason) => EndFetch(reason);
 
     private void ThrowIfEnded()
     {
@@ -113,7 +113,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
             throw new TransportFaultException("The transport called the snapshot sink after the fetch had ended.");
     }
 
-    private void End(string? reason)
+    private void EndFetch(string? reason)
     {
         if (!_endReasonSource.TrySetResult(reason))
             throw new TransportFaultException("The transport reported the end of a snapshot fetch twice.");

@@ -16,13 +16,13 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     private static readonly byte[] PatternBlock = CreatePatternBlock();
 
     private int _totalOpenedCount;
-    private int _openCount;
+    private int _openReaderCount;
 
     /// <summary>How many snapshots were opened in total.</summary>
     public int Opened => Volatile.Read(ref _totalOpenedCount);
 
     /// <summary>How many snapshots are open.</summary>
-    public int Open => Volatile.Read(ref _openCount);
+    public int Open => Volatile.Read(ref _openReaderCount);
 
     /// <summary>Whether the length is announced in advance.</summary>
     /// <value>Default true.</value>
@@ -57,8 +57,8 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         if (atLeast.Index > position.Index)
             return null;
         Interlocked.Increment(ref _totalOpenedCount);
-        Interlocked.Increment(ref _openCount);
-        return new Reader(this);
+        Interlocked.Increment(ref _openReaderCount);
+        return new PatternSnapshotReader(this);
     }
 
     private static byte[] CreatePatternBlock()
@@ -68,7 +68,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         return block;
     }
 
-    private sealed class Reader(PatternSnapshotSource source) : ISnapshotReader
+    private sealed class PatternSnapshotReader(PatternSnapshotSource source) : ISnapshotReader
     {
         private int _disposed;
 
@@ -92,7 +92,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         public void Dispose()
         {
             if (Interlocked.Exchange(ref _disposed, 1) == 0)
-                Interlocked.Decrement(ref source._openCount);
+                Interlocked.Decrement(ref source._openReaderCount);
         }
     }
 

@@ -26,7 +26,7 @@ public sealed class TransportConformance
         ["Messages_go_to_their_addressee_only"] = conformance => conformance.TestRouting(),
         ["Messages_to_strangers_are_dropped"] = conformance => conformance.TestUnknownPeers(),
         ["Threads_may_send_side_by_side"] = conformance => conformance.TestConcurrentSends(),
-        ["Progress_reaches_every_peer_with_its_group"] = conformance => conformance.TestProgress(),
+        ["Progress_reaches_every_peer_with_its_group"] = conformance => conformance.TestProgressReports(),
         ["Notices_of_members_reach_whom_they_are_sent_to"] = conformance => conformance.TestMemberNotices(),
         ["Notices_about_damaged_logs_reach_whom_they_are_sent_to"] = conformance => conformance.TestRepairNotices(),
         ["Datagrams_reach_whom_they_are_sent_to"] = conformance => conformance.TestDatagrams(),
@@ -39,7 +39,7 @@ public sealed class TransportConformance
         ["States_of_any_length_arrive_whole"] = conformance => conformance.TestSnapshotSizes(),
         ["States_of_several_groups_travel_side_by_side"] = conformance => conformance.TestConcurrentSnapshots(),
         ["A_fetch_goes_on_where_an_earlier_one_ended"] = conformance => conformance.TestFetchResume(),
-        ["A_fetch_goes_on_when_the_other_member_returns"] = conformance => conformance.TestSourceRestart(),
+        ["A_fetch_goes_on_when_the_other_member_returns"] = conformance => conformance.TestSnapshotSourceRestart(),
         ["A_state_that_is_not_there_is_refused"] = conformance => conformance.TestMissingSnapshot(),
         ["A_state_that_cannot_be_read_is_given_up"] = conformance => conformance.TestUnreadableSnapshot(),
         ["A_fetch_that_is_stopped_or_replaced_ends"] = conformance => conformance.TestFetchCancellation(),
@@ -122,13 +122,14 @@ public sealed class TransportConformance
             "all arrive").ConfigureAwait(false);
     }
 
-    private async Task TestProgress()
+    private async Task TestProgressReports()
     {
         await StartAllAsync().ConfigureAwait(false);
         long appliedIndex = 100;
         await WaitUntilAsync(
             () =>
-                HasReached(Node2, Group, 100) && HasReached(Node3, Group, 100) && HasReached(Node2, default, 200) && HasReached(Node3, default, 200),
+                HasReceivedProgress(Node2, Group, 100) && HasReceivedProgress(Node3, Group, 100) && HasReceivedProgress(Node2, default, 200)
+                    && HasReceivedProgress(Node3, default, 200),
             "progress arrives",
             () =>
             {
@@ -138,7 +139,7 @@ public sealed class TransportConformance
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
 
-        bool HasReached(NodeId member, GroupId group, long minIndex) =>
+        bool HasReceivedProgress(NodeId member, GroupId group, long minIndex) =>
             _recorders[member].Progress.TryGetValue((Node1, group), out LogIndex reportedIndex) && reportedIndex.Value >= minIndex
                 && reportedIndex.Value <= appliedIndex + 100;
     }
@@ -259,11 +260,11 @@ public sealed class TransportConformance
     {
         await StartAllAsync().ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
-        _transports[Node1].UpdatePeers(Peers(Node1, Node3));
+        _transports[Node1].UpdatePeers(AddressesOf(Node1, Node3));
         Send(NewHeartbeat(Node1, Node2, 4000));
         await ExpectDeliveryAsync(Node1, Node3).ConfigureAwait(false);
         Require(!_recorders[Node2].Messages.OfType<Heartbeat>().Any(heartbeat => heartbeat.Round == 4000), "a removed peer receives no messages");
-        _transports[Node1].UpdatePeers(Peers(Node1, Node2, Node3));
+        _transports[Node1].UpdatePeers(AddressesOf(Node1, Node2, Node3));
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
         await ExpectDeliveryAsync(Node2, Node1).ConfigureAwait(false);
     }
@@ -273,7 +274,7 @@ public sealed class TransportConformance
         await StartAllAsync().ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
         int unreachableCountBefore = _recorders[Node1].Unreachable;
-        _transports[Node2].UpdatePeers(Peers(Node2, Node3));
+        _transports[Node2].UpdatePeers(AddressesOf(Node2, Node3));
         await WaitUntilAsync(
             () => _recorders[Node1].Unreachable > unreachableCountBefore, "the sender is notified that the peer is unreachable", () =>
                 Send(NewHeartbeat(Node1, Node2, 1)))
@@ -326,7 +327,7 @@ public sealed class TransportConformance
         Require(source.Opened == 1, "the snapshot was kept open");
     }
 
-    private async Task TestSourceRestart()
+    private async Task TestSnapshotSourceRestart()
     {
         await StartAllAsync(CreateSnapshotSource(8_000_000)).ConfigureAwait(false);
         PatternSnapshotSink sink = new();
@@ -445,7 +446,7 @@ public sealed class TransportConformance
     {
         TransportRecorder recorder = new();
         ITransport transport = await _harness.StartAsync(member, recorder, snapshots).ConfigureAwait(false);
-        transport.UpdatePeers(Peers(Node1, Node2, Node3));
+        transport.UpdatePeers(AddressesOf(Node1, Node2, Node3));
         (_transports[member], _recorders[member]) = (transport, recorder);
     }
 
@@ -455,7 +456,7 @@ public sealed class TransportConformance
         await _harness.StopAsync(member).ConfigureAwait(false);
     }
 
-    private Dictionary<NodeId, EndPoint> Peers(params NodeId[] members) => members.ToDictionary(member => member, _harness.AddressOf);
+    private Dictionary<NodeId, EndPoint> AddressesOf(params NodeId[] members) => members.ToDictionary(member => member, _harness.AddressOf);
 
     private void Send(Message message)
     {

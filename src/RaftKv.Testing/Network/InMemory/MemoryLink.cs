@@ -8,10 +8,10 @@ namespace RaftKv.Testing.Network;
 /// <summary>The link from one member to another: a bounded queue and the task that drains it. Messages are dropped when the queue is full.</summary>
 internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, NodeId to)
 {
-    private const int Capacity = 4096;
+    private const int QueueCapacity = 4096;
 
     private readonly Channel<Func<MemoryTransport, CancellationToken, ValueTask>> _queue =
-        Channel.CreateBounded<Func<MemoryTransport, CancellationToken, ValueTask>>(new BoundedChannelOptions(Capacity) { SingleReader = true });
+        Channel.CreateBounded<Func<MemoryTransport, CancellationToken, ValueTask>>(new BoundedChannelOptions(QueueCapacity) { SingleReader = true });
 
     public void Send(Message message)
     {
@@ -26,7 +26,7 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
     }
 
     /// <summary>Queues a notice other than a Raft message. It is dropped if the queue is full.</summary>
-    public void Post(Action<MemoryTransport> deliver) => _queue.Writer.TryWrite((member, _) =>
+    public void EnqueueNotification(Action<MemoryTransport> deliver) => _queue.Writer.TryWrite((member, _) =>
     {
         deliver(member);
         return ValueTask.CompletedTask;

@@ -69,35 +69,35 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     public void Announce(GroupId group, LogIndex applied)
     {
         foreach (MemoryLink link in _links.Values)
-            link.Post(member => member.Receiver.PeerApplied(Self, group, applied));
+            link.EnqueueNotification(member => member.Receiver.PeerApplied(Self, group, applied));
     }
 
     /// <inheritdoc/>
     public void SendMembers(NodeId to, MemberNotice notice)
     {
         if (_links.TryGetValue(to, out MemoryLink? link))
-            link.Post(member => member.Receiver.MembersHeard(Self, notice));
+            link.EnqueueNotification(member => member.Receiver.MembersHeard(Self, notice));
     }
 
     /// <inheritdoc/>
     public void SendRepair(NodeId to, RepairNotice notice)
     {
         if (_links.TryGetValue(to, out MemoryLink? link))
-            link.Post(member => member.Receiver.RepairHeard(Self, notice));
+            link.EnqueueNotification(member => member.Receiver.RepairHeard(Self, notice));
     }
 
     /// <inheritdoc/>
     public void SendAttestation(NodeId to, AttestationNotice notice)
     {
         if (_links.TryGetValue(to, out MemoryLink? link))
-            link.Post(member => member.Receiver.AttestationHeard(Self, notice));
+            link.EnqueueNotification(member => member.Receiver.AttestationHeard(Self, notice));
     }
 
     /// <inheritdoc/>
     public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
         if (_links.TryGetValue(to, out MemoryLink? link))
-            link.Post(member => member.Receiver.DatagramHeard(Self, group, datagram));
+            link.EnqueueNotification(member => member.Receiver.DatagramHeard(Self, group, datagram));
     }
 
     /// <inheritdoc/>

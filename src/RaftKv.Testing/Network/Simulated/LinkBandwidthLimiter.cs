@@ -4,7 +4,7 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Network;
 
 /// <summary>Limits the bandwidth of a member's links. Each connection has the full rate and a bounded queue.</summary>
-internal sealed class LinkBandwidthLimiter(EventQueue events)
+internal sealed class LinkBandwidthLimiter(VirtualTimeEventQueue events)
 {
     private const long QueueMicrosMax = 1_000_000;
 

@@ -17,18 +17,18 @@ public sealed class SimulatedNetwork
     private const long RedialMicrosMin = 20_000;
     private const long RedialMicrosMax = 1_000_000;
 
-    private readonly EventQueue _events;
+    private readonly VirtualTimeEventQueue _events;
     private readonly SplittableRandom _random;
     private readonly TraceHash _traceHash;
-    private readonly Func<NodeId, INetworkMember> _getMember;
+    private readonly Func<NodeId, ISimulatedNetworkMember> _getMember;
     private readonly HashSet<(NodeId From, NodeId To)> _cutLinks = [];
     private readonly HashSet<(NodeId From, NodeId To)> _firewalledLinks = [];
     private readonly SortedDictionary<(NodeId From, NodeId To), List<Action>> _deferredMessagesByLink = [];
-    private readonly SortedList<(NodeId To, GroupId Group), SimulatedSnapshotFetch> _fetches = [];
+    private readonly SortedList<(NodeId To, GroupId Group), SimulatedSnapshotFetch> _snapshotFetches = [];
     private readonly ArrayBufferWriter<byte> _encodeBuffer = new(1024);
     private readonly Stack<InFlightMessage> _messagePool = new();
 
-    internal SimulatedNetwork(EventQueue events, SplittableRandom random, TraceHash trace, Func<NodeId, INetworkMember> member)
+    internal SimulatedNetwork(VirtualTimeEventQueue events, SplittableRandom random, TraceHash trace, Func<NodeId, ISimulatedNetworkMember> member)
     {
         _events = events;
         _random = random;
@@ -42,10 +42,10 @@ public sealed class SimulatedNetwork
     public NetworkFaults Faults { get; set; } = NetworkFaults.None;
 
     /// <summary>A member that can reach only one other member, or null. <c>Cut</c> and <c>Clog</c> do not affect that link.</summary>
-    internal (NodeId Member, NodeId Only)? Quarantine { get; set; }
+    internal (NodeId Member, NodeId Only)? SinglePeerRestriction { get; set; }
 
     /// <summary>Whether any link is cut, clogged, lossy or slow.</summary>
-    internal bool HasFaults => _cutLinks.Count + _firewalledLinks.Count + _deferredMessagesByLink.Count > 0 || Quarantine is not null
+    internal bool HasFaults => _cutLinks.Count + _firewalledLinks.Count + _deferredMessagesByLink.Count > 0 || SinglePeerRestriction is not null
         || BandwidthLimiter.IsLimited
         || Faults.LossChance + Faults.RepeatChance + Faults.LateChance + Faults.CorruptChance > 0
         || Faults.DelayMicrosMax > NetworkFaults.None.DelayMicrosMax;
@@ -97,7 +97,8 @@ public sealed class SimulatedNetwork
     internal void CloseConnectionOnExit(NodeId exitedMember, NodeId other, Func<bool> isDown) => _events.ScheduleAfter(
         Faults.DelayMicrosMax,
         () =>
-            Redial(isDown, RedialMicrosMin, () => Transmit(exitedMember, other, () => _getMember(other).PostInput(new PeerGoneInput(exitedMember)))));
+            RedialWithBackoff(
+                isDown, RedialMicrosMin, () => Transmit(exitedMember, other, () => _getMember(other).PostInput(new PeerGoneInput(exitedMember)))));
 
     /// <summary>A firewall rejects all traffic between two members until <see cref="Heal"/>. To each, the other's process seems to be gone.</summary>
     internal void RejectConnections(NodeId first, NodeId other)
@@ -106,7 +107,8 @@ public sealed class SimulatedNetwork
         {
             Cut(from, to);
             if (_firewalledLinks.Add((from, to)))
-                Redial(() => _firewalledLinks.Contains((from, to)), RedialMicrosMin, () => _getMember(to).PostInput(new PeerGoneInput(from)));
+                RedialWithBackoff(
+                    () => _firewalledLinks.Contains((from, to)), RedialMicrosMin, () => _getMember(to).PostInput(new PeerGoneInput(from)));
         }
     }
 
@@ -119,7 +121,7 @@ public sealed class SimulatedNetwork
         _traceHash.Add(bytes);
         if (_random.Chance(Faults.CorruptChance))
         {
-            DecodeCorrupted([.. bytes]);
+            FuzzMessageDecoder([.. bytes]);
             return;
         }
         if (BandwidthLimiter.Enqueue(message.From, message.To, bytes.Length) is not { } queueDelayMicros)
@@ -138,13 +140,13 @@ public sealed class SimulatedNetwork
         }
     }
 
-    internal void SendProgress(NodeId from, NodeId to, GroupId group, LogIndex appliedIndex)
+    internal void SendAppliedIndex(NodeId from, NodeId to, GroupId group, LogIndex appliedIndex)
     {
         _traceHash.Add(_events.NowMicros, from.Value, to.Value, appliedIndex.Value);
         Transmit(from, to, () => _getMember(to).PostInput(group, new PeerAppliedInput(from, appliedIndex)));
     }
 
-    internal void SendMembers(NodeId from, NodeId to, MemberNotice notice)
+    internal void SendConfiguration(NodeId from, NodeId to, MemberNotice notice)
     {
         _traceHash.Add(_events.NowMicros, from.Value, to.Value, notice.Index.Value);
         Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new MembersHeardInput(from, notice)));
@@ -173,36 +175,36 @@ public sealed class SimulatedNetwork
     {
         StopFetching(to, group);
         SimulatedSnapshotFetch fetch = new(this, _events, to, group, request, sink, runOnReceiver);
-        _fetches[(to, group)] = fetch;
+        _snapshotFetches[(to, group)] = fetch;
         fetch.Start();
     }
 
     internal void StopFetching(NodeId to, GroupId group)
     {
-        if (_fetches.Remove((to, group), out SimulatedSnapshotFetch? fetch))
+        if (_snapshotFetches.Remove((to, group), out SimulatedSnapshotFetch? fetch))
             fetch.Abort("the fetch was cancelled");
     }
 
     /// <summary>Forgets a fetch that its receiver has ended.</summary>
-    internal void RemoveFetch(NodeId to, GroupId group) => _fetches.Remove((to, group));
+    internal void RemoveFetch(NodeId to, GroupId group) => _snapshotFetches.Remove((to, group));
 
     /// <summary>Handles a member's crash: its fetches end silently, and the snapshots that it had open for others are gone.</summary>
     internal void OnMemberCrashed(NodeId member)
     {
-        foreach ((NodeId To, GroupId Group) key in _fetches.Keys.Where(key => key.To == member).ToList())
-            _fetches.Remove(key);
+        foreach ((NodeId To, GroupId Group) key in _snapshotFetches.Keys.Where(key => key.To == member).ToList())
+            _snapshotFetches.Remove(key);
         OpenSnapshots.RemoveSnapshotsOf(member);
     }
 
     internal SimulatedSnapshotRegistry OpenSnapshots { get; }
 
     internal bool IsActive(SimulatedSnapshotFetch fetch) =>
-        _fetches.TryGetValue((fetch.To, fetch.Group), out SimulatedSnapshotFetch? activeFetch) && activeFetch == fetch;
+        _snapshotFetches.TryGetValue((fetch.Receiver, fetch.Group), out SimulatedSnapshotFetch? activeFetch) && activeFetch == fetch;
 
     internal void OnFetchEnded(SimulatedSnapshotFetch fetch)
     {
         if (IsActive(fetch))
-            _fetches.Remove((fetch.To, fetch.Group));
+            _snapshotFetches.Remove((fetch.Receiver, fetch.Group));
     }
 
     /// <summary>Simulates one exchange on a connection. After a message's delay, it either succeeds or breaks the connection.</summary>
@@ -219,11 +221,11 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>Runs work on the member that serves a snapshot. Returns false if that member is not serving.</summary>
-    internal bool TryRunOnSnapshotSource(NodeId from, Action<INetworkMember> work)
+    internal bool TryRunOnSnapshotSource(NodeId from, Action<ISimulatedNetworkMember> work)
     {
         bool didRun = false;
-        INetworkMember member = _getMember(from);
-        member.RunForPeer(() =>
+        ISimulatedNetworkMember member = _getMember(from);
+        member.RunDiskReadForPeer(() =>
         {
             if (!member.ServesSnapshots)
                 return;
@@ -233,15 +235,16 @@ public sealed class SimulatedNetwork
         return didRun;
     }
 
-    private void Redial(Func<bool> isRefused, long pauseMicros, Action onRefused)
+    private void RedialWithBackoff(Func<bool> isRefused, long pauseMicros, Action onRefused)
     {
         if (!isRefused())
             return;
         onRefused();
-        _events.ScheduleAfter(pauseMicros, () => Redial(isRefused, Math.Min(2 * pauseMicros, RedialMicrosMax), onRefused));
+        _events.ScheduleAfter(pauseMicros, () => RedialWithBackoff(isRefused, Math.Min(2 * pauseMicros, RedialMicrosMax), onRefused));
     }
 
-    private bool IsQuarantined(NodeId from, NodeId to) => Quarantine is { } quarantine && (from == quarantine.Member || to == quarantine.Member);
+    private bool InvolvesRestrictedMember(NodeId from, NodeId to) =>
+        SinglePeerRestriction is { } quarantine && (from == quarantine.Member || to == quarantine.Member);
 
     private int RandomDeliveryCount() => _random.Chance(Faults.RepeatChance) ? 2 : 1;
 
@@ -271,22 +274,22 @@ public sealed class SimulatedNetwork
 
     private void HandleArrival(NodeId from, NodeId to, Action onArrival)
     {
-        if (!TryDefer(from, to, () => HandleArrival(from, to, onArrival)) && CheckLink(from, to))
+        if (!TryDeferOnCloggedLink(from, to, () => HandleArrival(from, to, onArrival)) && CheckLinkAndCountDelivery(from, to))
             onArrival();
     }
 
     private void HandleArrival(InFlightMessage packet)
     {
-        if (TryDefer(packet.From, packet.To, packet.ArrivalCallback))
+        if (TryDeferOnCloggedLink(packet.From, packet.To, packet.ArrivalCallback))
             return;
-        if (CheckLink(packet.From, packet.To))
+        if (CheckLinkAndCountDelivery(packet.From, packet.To))
             Deliver(packet);
         _messagePool.Push(packet);
     }
 
-    private bool TryDefer(NodeId from, NodeId to, Action onArrival)
+    private bool TryDeferOnCloggedLink(NodeId from, NodeId to, Action onArrival)
     {
-        if (_deferredMessagesByLink.Count == 0 || IsQuarantined(from, to)
+        if (_deferredMessagesByLink.Count == 0 || InvolvesRestrictedMember(from, to)
             || !_deferredMessagesByLink.TryGetValue((from, to), out List<Action>? deferredMessages))
             return false;
         deferredMessages.Add(onArrival);
@@ -294,9 +297,9 @@ public sealed class SimulatedNetwork
     }
 
     // A message in flight is lost if its link is cut, as on a broken connection.
-    private bool CheckLink(NodeId from, NodeId to)
+    private bool CheckLinkAndCountDelivery(NodeId from, NodeId to)
     {
-        bool isLinkUp = Quarantine is { } quarantine && IsQuarantined(from, to)
+        bool isLinkUp = SinglePeerRestriction is { } quarantine && InvolvesRestrictedMember(from, to)
             ? from == quarantine.Only || to == quarantine.Only
             : _cutLinks.Count == 0 || !_cutLinks.Contains((from, to));
         Delivered += isLinkUp ? 1 : 0;
@@ -305,7 +308,7 @@ public sealed class SimulatedNetwork
     }
 
     // In production, the frame's checksum drops a corrupt message. The decoder must still not crash on it.
-    private void DecodeCorrupted(byte[] bytes)
+    private void FuzzMessageDecoder(byte[] bytes)
     {
         Lost++;
         bytes[_random.Next(bytes.Length)] ^= (byte)(1 << _random.Next(8));

@@ -10,12 +10,13 @@ namespace RaftKv.Testing.Network;
 /// resumes.
 /// </summary>
 internal sealed class SimulatedSnapshotFetch(
-    SimulatedNetwork network, EventQueue events, NodeId to, GroupId group, SnapshotOrder request, ISnapshotSink sink, Action<Action> runOnReceiver)
+    SimulatedNetwork network, VirtualTimeEventQueue events, NodeId to, GroupId group, SnapshotOrder request, ISnapshotSink sink,
+    Action<Action> runOnReceiver)
 {
     // Pieces are small, so that faults also hit the transfer of small snapshots.
     private const int ChunkBytes = 4096;
 
-    private const long RetryMicros = 100_000;
+    private const long RetryDelayMicros = 100_000;
     private const long UnreachableTimeoutMicros = 2_000_000;
     private const long StallTimeoutMicros = 30_000_000;
 
@@ -27,7 +28,7 @@ internal sealed class SimulatedSnapshotFetch(
     private long _startedAtMicros;
     private long _lastProgressMicros;
 
-    public NodeId To { get; } = to;
+    public NodeId Receiver { get; } = to;
 
     public GroupId Group { get; } = group;
 
@@ -59,31 +60,31 @@ internal sealed class SimulatedSnapshotFetch(
             OnDisconnected();
     }
 
-    private void OpenSnapshot(INetworkMember source)
+    private void OpenSnapshot(ISimulatedNetworkMember source)
     {
-        ISnapshotReader? existingReader = network.OpenSnapshots.Find(request.From, To, Group);
+        ISnapshotReader? existingReader = network.OpenSnapshots.Find(request.From, Receiver, Group);
         if (existingReader is not null && existingReader.Description.Id == _snapshotId
             && existingReader.Description.Position.Index >= request.AtLeast.Index)
         {
-            events.ScheduleAfter(0, IfActive(() => BeginTransfer(existingReader.Description)));
+            events.ScheduleAfter(0, WrapWithActiveCheck(() => BeginTransfer(existingReader.Description)));
             return;
         }
         bool isWaitingForOpen = true;
-        bool TryEndWait() => Interlocked.Exchange(ref isWaitingForOpen, false) && network.IsActive(this);
+        bool TryEndWaitForOpen() => Interlocked.Exchange(ref isWaitingForOpen, false) && network.IsActive(this);
         void Fail()
         {
-            if (TryEndWait())
+            if (TryEndWaitForOpen())
                 Retry();
         }
         events.ScheduleAfter(OpenTimeoutMicros, Fail);
-        source.OpenSnapshot(Group, request.AtLeast, opened => OnOpened(opened, TryEndWait()), Fail);
+        source.OpenSnapshot(Group, request.AtLeast, opened => OnOpened(opened, TryEndWaitForOpen()), Fail);
     }
 
     private void OnOpened(ISnapshotReader? reader, bool isWaitingForOpen)
     {
-        if (isWaitingForOpen && reader is not null && network.MaySendSnapshot?.Invoke(request.From, To) != false)
+        if (isWaitingForOpen && reader is not null && network.MaySendSnapshot?.Invoke(request.From, Receiver) != false)
         {
-            network.OpenSnapshots.Add(request.From, To, Group, reader);
+            network.OpenSnapshots.Add(request.From, Receiver, Group, reader);
             BeginTransfer(reader.Description);
             return;
         }
@@ -110,7 +111,7 @@ internal sealed class SimulatedSnapshotFetch(
         {
             try
             {
-                count = network.OpenSnapshots.Find(request.From, To, Group)?.Read(_receivedBytes, chunk);
+                count = network.OpenSnapshots.Find(request.From, Receiver, Group)?.Read(_receivedBytes, chunk);
             }
             catch (Exception e) when (e is OperationCanceledException or StorageCorruptException)
             {
@@ -119,7 +120,7 @@ internal sealed class SimulatedSnapshotFetch(
         });
         if (refusalReason is not null)
         {
-            network.OpenSnapshots.Close(request.From, To, Group);
+            network.OpenSnapshots.Close(request.From, Receiver, Group);
             Abort($"member {request.From} refused: {refusalReason}");
             return;
         }
@@ -149,8 +150,9 @@ internal sealed class SimulatedSnapshotFetch(
             isAccepted = true;
         });
         if (!isAccepted)
-            network.TryRunOnSnapshotSource(request.From, _ => (network.OpenSnapshots.Find(request.From, To, Group) as IVerifiableSnapshot)?.Verify());
-        network.OpenSnapshots.Close(request.From, To, Group);
+            network.TryRunOnSnapshotSource(
+                request.From, _ => (network.OpenSnapshots.Find(request.From, Receiver, Group) as IVerifiableSnapshot)?.Verify());
+        network.OpenSnapshots.Close(request.From, Receiver, Group);
     }
 
     private void OnDisconnected()
@@ -158,13 +160,13 @@ internal sealed class SimulatedSnapshotFetch(
         if (events.NowMicros - _lastProgressMicros > StallTimeoutMicros)
             Abort("nothing has come for a long time");
         else
-            events.ScheduleAfter(RetryMicros, IfActive(Connect));
+            events.ScheduleAfter(RetryDelayMicros, WrapWithActiveCheck(Connect));
     }
 
     private void SimulateRoundTrip(int bytes, Action onSuccess) =>
-        network.SimulateRoundTrip(request.From, To, bytes, IfActive(onSuccess), IfActive(OnDisconnected));
+        network.SimulateRoundTrip(request.From, Receiver, bytes, WrapWithActiveCheck(onSuccess), WrapWithActiveCheck(OnDisconnected));
 
-    private Action IfActive(Action work) => () =>
+    private Action WrapWithActiveCheck(Action work) => () =>
     {
         if (network.IsActive(this))
             work();

@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Network;
 
 /// <summary>The snapshots that simulated members have open for their peers. Each is closed after it has been unused for a minute.</summary>
-internal sealed class SimulatedSnapshotRegistry(EventQueue events)
+internal sealed class SimulatedSnapshotRegistry(VirtualTimeEventQueue events)
 {
     private const long IdleTimeoutMicros = 60_000_000;
 

@@ -20,7 +20,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     private const string LogDirectory = "wal";
 
     // A working member learns the leader's commit index within a few ticks.
-    private const int DetectionTicksMax = 40;
+    private const int RollbackDetectionTicksMax = 40;
 
     private readonly SortedDictionary<NodeId, DiskCopy> _diskCopies = [];
 
@@ -31,16 +31,16 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
         switch (verb)
         {
             case "loses" or "strays":
-                (plan.MayDamageStore, plan.MisdirectsStoreWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "strays");
+                (plan.ShouldDamageNextStoreWrite, plan.MisdirectsStoreWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "strays");
                 return true;
             case "logloses" or "logstrays":
-                (plan.MayDamageLog, plan.MisdirectsLogWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "logstrays");
+                (plan.ShouldDamageNextLogWrite, plan.MisdirectsLogWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "logstrays");
                 return true;
             case "wipe":
                 WipeDisk(node);
                 return true;
             case "copy":
-                CopyDisk(node);
+                SaveDiskForRollback(node);
                 return true;
             case "restore":
                 RollBackDisk(node);
@@ -60,9 +60,9 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
                 CorruptNextCommand(node, number);
                 return true;
             case "rot":
-                CorruptStore(node, number);
+                CorruptStateMachineFile(node, number);
                 return true;
-            case "logrot" when node.HasLogStore:
+            case "logrot" when node.UsesCustomLogStore:
                 CorruptLogStore(node, number);
                 return true;
             case "logrot":
@@ -74,7 +74,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     }
 
     // Flips a bit in the state machine's file.
-    private void CorruptStore(SimulatedNode node, long offset)
+    private void CorruptStateMachineFile(SimulatedNode node, long offset)
     {
         if (!node.Disk.Files().Contains(StoreFile) || node.Disk.ReadFile(StoreFile).Length is not (> 0 and var length))
             return;
@@ -115,9 +115,9 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     // Flips a bit in the log store's file. At its next start, the store silently loses every flush from that point on.
     private void CorruptLogStore(SimulatedNode node, long offset)
     {
-        (long startOffset, long endOffset) = SimulatedLogStore.DetectableDamageRange(node.Disk.CopyFlushed());
+        (long startOffset, long endOffset) = SimulatedLogStore.DetectableDamageRange(node.Disk.CopyWithOnlyFlushedData());
         if (endOffset > startOffset && faultTracker.TryMarkDamaged(node.Id))
-            node.Disk.Corrupt(SimulatedLogStore.Path, startOffset + (offset % (endOffset - startOffset)));
+            node.Disk.Corrupt(SimulatedLogStore.JournalFilePath, startOffset + (offset % (endOffset - startOffset)));
     }
 
     // Gives the member an empty disk.
@@ -128,13 +128,13 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     }
 
     // Copies a member's disk for a later "restore" step. A damaged disk is skipped, because restoring it would bring back untracked damage.
-    private void CopyDisk(SimulatedNode node)
+    private void SaveDiskForRollback(SimulatedNode node)
     {
         if (!node.IsWorking || node.IsPaused || faultTracker.AreFilesDamaged(node.Id))
             return;
         RaftStatus status = node.Driver!.Status;
         _diskCopies[node.Id] = new DiskCopy(
-            node.Disk.Files().ToDictionary(path => path, node.Disk.ReadFile), status.Term, status.Leader, status.Last.Index, node.Incarnation);
+            node.Disk.Files().ToDictionary(path => path, node.Disk.ReadFile), status.Term, status.Leader, status.Last.Index, node.DiskIncarnation);
     }
 
     // Rolls a member's disk back to the copy. A rollback is detectable only if the same leader still leads, and knows that the member has
@@ -142,8 +142,8 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     // disk.
     private void RollBackDisk(SimulatedNode node)
     {
-        bool hasCopy = _diskCopies.TryGetValue(node.Id, out DiskCopy? copy) && copy.Incarnation == node.Incarnation;
-        if (!hasCopy || cluster.Network.Quarantine is not null || cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
+        bool hasCopy = _diskCopies.TryGetValue(node.Id, out DiskCopy? copy) && copy.Incarnation == node.DiskIncarnation;
+        if (!hasCopy || cluster.Network.SinglePeerRestriction is not null || cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
             return;
         RaftStatus status = leader.Driver!.Status;
         LogIndex acknowledgedIndex = status.Peers.FirstOrDefault(peer => peer.Peer == node.Id).Match;
@@ -152,7 +152,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
         if (!isDetectable || !faultTracker.TryMarkWiped(node))
             return;
         node.RestoreDisk(copy!.Files);
-        cluster.Network.Quarantine = (node.Id, leader.Id);
+        cluster.Network.SinglePeerRestriction = (node.Id, leader.Id);
         try
         {
             node.Start();
@@ -162,20 +162,20 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             // The copy was already damaged.
             cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
         }
-        ScheduleRollbackCheck(node, acknowledgedIndex, leader, status.Term, DetectionTicksMax);
+        ScheduleRollbackCheck(node, acknowledgedIndex, leader, status.Term, RollbackDetectionTicksMax);
     }
 
     // Checks the rolled-back member on every tick. If the copy is from before the member's incarnation was recorded, the member just catches up from
     // the leader. If the leader is lost before the rollback is detected, it becomes undetectable, so the disk is wiped.
     private void ScheduleRollbackCheck(SimulatedNode node, LogIndex acknowledgedIndex, SimulatedNode leader, Term term, int ticksLeft) =>
-        cluster.Events.ScheduleAfter(cluster.Options.TickMicros, () => CheckRollback(node, acknowledgedIndex, leader, term, ticksLeft));
+        cluster.Events.ScheduleAfter(cluster.Options.TickMicros, () => CheckRollbackIsDetected(node, acknowledgedIndex, leader, term, ticksLeft));
 
-    private void CheckRollback(SimulatedNode node, LogIndex acknowledgedIndex, SimulatedNode leader, Term term, int ticksLeft)
+    private void CheckRollbackIsDetected(SimulatedNode node, LogIndex acknowledgedIndex, SimulatedNode leader, Term term, int ticksLeft)
     {
         bool isDetected = node.IsUp && !node.IsWorking;
         if (node.IsWorking && !node.IsPaused && node.Driver!.Status.Durable >= acknowledgedIndex)
         {
-            cluster.Network.Quarantine = null;
+            cluster.Network.SinglePeerRestriction = null;
             return;
         }
         bool shouldWipe = isDetected || (ticksLeft == 0 && !MustHaveDetectedRollback(node, leader)) || !node.IsUp || node.IsPaused
@@ -183,7 +183,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             || leader is not { IsWorking: true, IsPaused: false } || leader.Driver!.Role != Role.Leader || leader.Driver.Term != term;
         if (shouldWipe)
         {
-            cluster.Network.Quarantine = null;
+            cluster.Network.SinglePeerRestriction = null;
             node.Wipe(waits: faultTracker.HasMembershipChanged);
         }
         else if (ticksLeft == 0)
@@ -197,12 +197,12 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
 
     // Whether the member has heard from the leader and has its own incarnation in its configuration. It must then have detected the rollback.
     private static bool MustHaveDetectedRollback(SimulatedNode node, SimulatedNode leader) => node.IsWorking && node.Driver!.Leader == leader.Id
-        && node.Driver.Status.Configuration.IncarnationOf(node.Id) == node.Incarnation;
+        && node.Driver.Status.Configuration.IncarnationOf(node.Id) == node.DiskIncarnation;
 
     // Returns the ranges where damage is detectable: all earlier segments, and the last segment up to the start of its last batch.
     private static IEnumerable<(string File, long Bytes)> RangesBeforeLastBatch(SimulatedNode node, DiskFaultPlan plan)
     {
-        SimulatedDisk flushedDisk = node.Disk.CopyFlushed();
+        SimulatedDisk flushedDisk = node.Disk.CopyWithOnlyFlushedData();
         if (VerifyLog(flushedDisk) is not { IsSound: true } verification)
             yield break;
         foreach (WalSegmentInfo segment in verification.Segments.SkipLast(1))

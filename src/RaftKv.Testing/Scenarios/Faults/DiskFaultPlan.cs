@@ -5,8 +5,8 @@ namespace RaftKv.Testing.Scenarios;
 /// <summary>The faults that are scheduled for one disk.</summary>
 internal sealed class DiskFaultPlan
 {
-    private const string StorePrefix = "store/";
-    private const string LogPrefix = "wal/";
+    private const string StorePathPrefix = "store/";
+    private const string LogPathPrefix = "wal/";
 
     private readonly SortedDictionary<string, List<long>> _logWriteOffsets = new(StringComparer.Ordinal);
 
@@ -28,10 +28,10 @@ internal sealed class DiskFaultPlan
     public bool FailsNextWrite { get; set; }
 
     /// <summary>If set, decides whether the next write to the state machine's files is silently lost or misdirected.</summary>
-    public Func<bool>? MayDamageStore { get; set; }
+    public Func<bool>? ShouldDamageNextStoreWrite { get; set; }
 
     /// <summary>If set, decides whether the next write to the log is silently lost or misdirected.</summary>
-    public Func<bool>? MayDamageLog { get; set; }
+    public Func<bool>? ShouldDamageNextLogWrite { get; set; }
 
     /// <summary>Whether the damaged write to the state machine's files is misdirected instead of lost.</summary>
     public bool MisdirectsStoreWrite { get; set; }
@@ -40,19 +40,19 @@ internal sealed class DiskFaultPlan
     public bool MisdirectsLogWrite { get; set; }
 
     /// <summary>Whether the disk has ever failed an operation, visibly or silently. A power failure does not count.</summary>
-    public bool HasFailed { get; private set; }
+    public bool HasEverFailedOperation { get; private set; }
 
     public DiskFault NextFault(DiskOperation operation)
     {
         DiskFault fault = ChooseFault(operation);
-        HasFailed |= fault is not (DiskFault.None or DiskFault.Crash);
+        HasEverFailedOperation |= fault is not (DiskFault.None or DiskFault.Crash);
         return fault;
     }
 
     public void Clear()
     {
         (CrashAtOperation, StoreOperationsUntilCrash, StoreFlushesUntilCrash, FailsNextFlush, FailsNextWrite) = (0, 0, 0, false, false);
-        (MayDamageStore, MayDamageLog) = (null, null);
+        (ShouldDamageNextStoreWrite, ShouldDamageNextLogWrite) = (null, null);
     }
 
     /// <summary>Returns the offsets of the writes to a log file, since its header was last written.</summary>
@@ -62,12 +62,12 @@ internal sealed class DiskFaultPlan
     private DiskFault ChooseFault(DiskOperation operation)
     {
         bool isWrite = operation.Kind == DiskOperationKind.Write;
-        bool isLog = operation.Path.StartsWith(LogPrefix, StringComparison.Ordinal);
+        bool isLog = operation.Path.StartsWith(LogPathPrefix, StringComparison.Ordinal);
         if (isWrite && isLog)
             RecordLogWrite(operation);
         if (operation.Number != 0 && operation.Number == CrashAtOperation)
             return DiskFault.Crash;
-        bool isStore = operation.Path.StartsWith(StorePrefix, StringComparison.Ordinal);
+        bool isStore = operation.Path.StartsWith(StorePathPrefix, StringComparison.Ordinal);
         if (isStore && StoreOperationsUntilCrash > 0 && --StoreOperationsUntilCrash == 0)
             return DiskFault.Crash;
         bool isFlush = operation.Kind == DiskOperationKind.Flush;
@@ -87,18 +87,18 @@ internal sealed class DiskFaultPlan
         }
         if (isLog)
             return ChooseLogFault(operation);
-        if (MayDamageStore is not { } mayDamage || !isStore)
+        if (ShouldDamageNextStoreWrite is not { } mayDamage || !isStore)
             return DiskFault.None;
-        MayDamageStore = null;
+        ShouldDamageNextStoreWrite = null;
         return !mayDamage() ? DiskFault.None : MisdirectsStoreWrite ? DiskFault.Stray : DiskFault.Lose;
     }
 
     // A segment's header is never damaged, because without it the loss would be undetectable.
     private DiskFault ChooseLogFault(DiskOperation operation)
     {
-        if (MayDamageLog is not { } mayDamage || operation.Offset == 0)
+        if (ShouldDamageNextLogWrite is not { } mayDamage || operation.Offset == 0)
             return DiskFault.None;
-        MayDamageLog = null;
+        ShouldDamageNextLogWrite = null;
         return !mayDamage() ? DiskFault.None : MisdirectsLogWrite ? DiskFault.StrayNoticeably : DiskFault.LoseNoticeably;
     }
 

@@ -77,7 +77,7 @@ internal sealed class FaultInjector
     private readonly List<DiskFaultPlan> _diskPlans = [];
 
     // The newest build that was installed on any member. The final healing upgrades all members to it.
-    private int _newestBuild;
+    private int _newestInstalledBuild;
 
     public FaultInjector(
         SimulatedCluster cluster, FaultTracker faultTracker, Func<int, LogFormatRange> formatsOfBuild, Func<SimulatedNode, Task> drain)
@@ -88,7 +88,7 @@ internal sealed class FaultInjector
         _damageInjector = new DataDamageInjector(cluster, faultTracker);
         _membershipSteps = new MembershipStepRunner(cluster, faultTracker);
         _restarter = new GracefulRestarter(cluster, drain, CancelCrashesAndStart);
-        _newestBuild = SimulatedBuilds.BuildNumberOf(cluster.Options.Formats);
+        _newestInstalledBuild = SimulatedBuildCatalog.BuildNumberOf(cluster.Options.Formats);
         GetDiskPlan(cluster.Nodes[0]);
     }
 
@@ -96,7 +96,7 @@ internal sealed class FaultInjector
     public bool WasFormatActivationRequested { get; private set; }
 
     /// <summary>Receives the member that an <c>installpower</c> step hits, which is unknown when the step runs.</summary>
-    public Action<NodeId>? OnInstallPowerCut { get; init; }
+    public Action<NodeId>? OnPowerCutDuringInstall { get; init; }
 
     /// <summary>Runs a step in which the word <c>leader</c> has been replaced by a number.</summary>
     /// <exception cref="FormatException">The text is not a valid fault step.</exception>
@@ -119,7 +119,7 @@ internal sealed class FaultInjector
                 _membershipSteps.AddWitness();
                 break;
             case ("activate", []):
-                ActivateFormat();
+                ActivateNewestLogFormat();
                 break;
             case ("revive", []):
                 foreach (SimulatedNode node in _cluster.Nodes.Where(node => !node.IsUp))
@@ -151,10 +151,10 @@ internal sealed class FaultInjector
                 _cluster.Network.Clog(new NodeId(from), new NodeId(to));
                 break;
             case (var verb, [var member]) when IsMember(member):
-                ApplyToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)));
+                ApplyStepToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)));
                 break;
             case (var verb, [var member, var number]) when IsMember(member):
-                ApplyToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)), number);
+                ApplyStepToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)), number);
                 break;
             case (_, [> 0 and var absentMemberId, ..]) when absentMemberId > _cluster.Options.Members:
                 break;
@@ -164,15 +164,15 @@ internal sealed class FaultInjector
     }
 
     /// <summary>Requests the newest log format that every member supports, as an operator does after a rolling upgrade.</summary>
-    public void ActivateFormat()
+    public void ActivateNewestLogFormat()
     {
         WasFormatActivationRequested = true;
-        _membershipSteps.ActivateFormat();
+        _membershipSteps.ActivateNewestLogFormat();
     }
 
     /// <summary>Clears all faults of a member, and makes sure that it runs the newest build.</summary>
     /// <remarks>An <c>installpower</c> fault stays armed, because most snapshots are sent when absent members return.</remarks>
-    public void Heal(SimulatedNode node)
+    public void HealAndUpgrade(SimulatedNode node)
     {
         GetDiskPlan(node).Clear();
         node.CommandCorruptor = null;
@@ -183,7 +183,7 @@ internal sealed class FaultInjector
         node.Conditions.EntryBytesMax = null;
         node.EndHang();
         node.Resume();
-        InstallBuild(node, _newestBuild);
+        InstallBuild(node, _newestInstalledBuild);
         Start(node);
     }
 
@@ -202,12 +202,12 @@ internal sealed class FaultInjector
 
     private SimulatedNode GetNode(long memberId) => _cluster.Node(new NodeId(memberId));
 
-    private void ApplyToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan)
+    private void ApplyStepToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan)
     {
         switch (verb)
         {
             case "upgrade" or "downgrade":
-                InstallBuild(node, SimulatedBuilds.BuildNumberOf(node.Formats) + (verb == "upgrade" ? 1 : -1));
+                InstallBuild(node, SimulatedBuildCatalog.BuildNumberOf(node.Formats) + (verb == "upgrade" ? 1 : -1));
                 break;
             case "crash" when node.IsUp:
                 node.Crash();
@@ -257,13 +257,13 @@ internal sealed class FaultInjector
             case "crash" or "kill" or "stop" or "transfer":
                 break;
             default:
-                if (!_damageInjector.TryRunStep(verb, node, diskPlan) && !_membershipSteps.TryRun(verb, node.Id))
+                if (!_damageInjector.TryRunStep(verb, node, diskPlan) && !_membershipSteps.TryRunMemberStep(verb, node.Id))
                     throw new FormatException($"'{verb} {node.Id}' is not a valid fault.");
                 break;
         }
     }
 
-    private void ApplyToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan, long number)
+    private void ApplyStepToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan, long number)
     {
         switch (verb)
         {
@@ -283,7 +283,7 @@ internal sealed class FaultInjector
                 node.JumpClock((int)number);
                 break;
             case "wallclock":
-                node.Conditions.WallClockErrorMicros = number;
+                node.Conditions.WallClockAheadMicros = number;
                 break;
             case "restart":
                 _restarter.BeginRestart(node, number);
@@ -309,7 +309,7 @@ internal sealed class FaultInjector
         foreach (SimulatedNode node in _cluster.Nodes)
             node.BeforeSnapshotInstall = null;
         GetDiskPlan(installingNode).CrashAtOperation = installingNode.Disk.Operations + operationsUntilCrash;
-        OnInstallPowerCut?.Invoke(installingNode.Id);
+        OnPowerCutDuringInstall?.Invoke(installingNode.Id);
     }
 
     private void Partition(long memberMask)
@@ -328,8 +328,8 @@ internal sealed class FaultInjector
     private void InstallBuild(SimulatedNode node, int build)
     {
         node.Formats = _formatsOfBuild(build);
-        _newestBuild = Math.Max(_newestBuild, SimulatedBuilds.BuildNumberOf(node.Formats));
-        if (!node.IsUp || node.Formats == node.ProcessFormats)
+        _newestInstalledBuild = Math.Max(_newestInstalledBuild, SimulatedBuildCatalog.BuildNumberOf(node.Formats));
+        if (!node.IsUp || node.Formats == node.ProcessSupportedFormats)
             return;
         node.Kill();
         Start(node);
@@ -380,7 +380,7 @@ internal sealed class FaultInjector
         if (!_faultTracker.TryMarkWiped(node))
             return false;
         node.Wipe(waits: _faultTracker.HasMembershipChanged);
-        Heal(node);
+        HealAndUpgrade(node);
         return true;
     }
 
@@ -392,5 +392,5 @@ internal sealed class FaultInjector
     /// The failure. Corruption is expected only after injected damage, because a failed operation leaves the files intact.
     /// </param>
     public bool IsFailureExpected(SimulatedNode node, StorageException? reason) => _faultTracker.AreFilesDamaged(node.Id)
-        || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || GetDiskPlan(node).HasFailed));
+        || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || GetDiskPlan(node).HasEverFailedOperation));
 }

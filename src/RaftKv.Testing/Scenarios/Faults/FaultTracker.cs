@@ -31,7 +31,7 @@ internal sealed class FaultTracker
     private readonly SortedDictionary<NodeId, long> _divergenceChangeCounts = [];
     private readonly SortedSet<NodeId> _membersRequestedForRemoval = [];
     private readonly SortedSet<NodeId> _allTimeMembers = [];
-    private readonly List<(SimulatedMembership Request, SimulatedNode Node, long Boot)> _pendingChanges = [];
+    private readonly List<(SimulatedMembership Request, SimulatedNode Node, long Boot)> _pendingMembershipChanges = [];
 
     // The members whose incarnation is in every voter's configuration, so that a replaced disk is detected.
     private readonly SortedSet<NodeId> _membersWithRecordedIncarnation = [];
@@ -84,21 +84,21 @@ internal sealed class FaultTracker
     }
 
     /// <summary>Whether a member's disk was replaced, and not all voters know the new one yet.</summary>
-    public bool IsDiskReplaced(NodeId member) => _damagedMembers.GetValueOrDefault(member);
+    public bool IsAwaitingReadmission(NodeId member) => _damagedMembers.GetValueOrDefault(member);
 
-    /// <summary>Like <c>IsDiskReplaced</c>, but also true if the new disk was damaged afterwards.</summary>
+    /// <summary>Like <c>IsAwaitingReadmission</c>, but also true if the new disk was damaged afterwards.</summary>
     public bool HasLostDisk(NodeId member) => _membersWithLostDisk.Contains(member);
 
     /// <summary>The members whose disks were replaced, and whose new disks the cluster has not accepted yet.</summary>
     public IEnumerable<NodeId> MembersAwaitingReadmission => _damagedMembers.Where(member => member.Value).Select(member => member.Key)
-        .Where(member => _settledConfig.IncarnationOf(member) != _cluster.Node(member).Incarnation);
+        .Where(member => _settledConfig.IncarnationOf(member) != _cluster.Node(member).DiskIncarnation);
 
     /// <summary>Whether a membership change may be in progress.</summary>
     public bool IsMembershipChanging
     {
         get
         {
-            Refresh();
+            RefreshFromLeaderStatus();
             return _isMembershipChanging;
         }
     }
@@ -112,7 +112,7 @@ internal sealed class FaultTracker
     public IReadOnlyList<NodeId> ProtectedQuorum { get; set; } = [];
 
     /// <summary>A description of the damage.</summary>
-    public string Description => string.Join(' ', _damagedMembers.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
+    public string DamageDescription => string.Join(' ', _damagedMembers.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
         .Concat(_divergedAtIndex.Select(member => $"{member.Key} (distorted at {member.Value})")));
 
     /// <summary>Whether a node is a member in the last settled configuration.</summary>
@@ -127,7 +127,7 @@ internal sealed class FaultTracker
     /// <summary>
     /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe that it was.
     /// </summary>
-    public bool WasMember(NodeId node) => _allTimeMembers.Contains(node);
+    public bool WasEverMember(NodeId node) => _allTimeMembers.Contains(node);
 
     /// <summary>The number of voters in the last settled configuration.</summary>
     public int VoterCount => _settledConfig.Voters.Length;
@@ -148,7 +148,7 @@ internal sealed class FaultTracker
     public bool TryMarkDiverged(NodeId member, LogIndex index)
     {
         bool isDetectable = _comparesStates
-            && _cluster.Nodes.Any(node => SimulatedBuilds.ComparesStates(SimulatedBuilds.BuildNumberOf(node.Formats)));
+            && _cluster.Nodes.Any(node => SimulatedBuildCatalog.SupportsStateComparison(SimulatedBuildCatalog.BuildNumberOf(node.Formats)));
         if (!isDetectable || ProtectedQuorum.Contains(member) || !IsDamageTolerated(member))
             return false;
         if (_divergedAtIndex.TryAdd(member, index))
@@ -192,7 +192,7 @@ internal sealed class FaultTracker
     /// </summary>
     public bool TryMarkWiped(SimulatedNode node)
     {
-        Refresh();
+        RefreshFromLeaderStatus();
         if (!_supportsSnapshots || !_membersWithRecordedIncarnation.Contains(node.Id) || !TryMarkDamaged(node.Id))
             return false;
         _damagedMembers[node.Id] = true;
@@ -208,7 +208,7 @@ internal sealed class FaultTracker
     /// </param>
     public bool MayRemoveVoter(NodeId member, bool isReplaced)
     {
-        Refresh();
+        RefreshFromLeaderStatus();
         int votersMin = Math.Max(1, isReplaced ? 1 : _cluster.Options.Members - 1);
         if (_isMembershipChanging || !_settledConfig.IsVoter(member) || _settledConfig.Voters.Length <= votersMin
             || (isReplaced && !_supportsSnapshots))
@@ -224,25 +224,25 @@ internal sealed class FaultTracker
     public bool MayAddMember() => _supportsSnapshots && !IsMembershipChanging;
 
     /// <summary>Records that a membership change was requested.</summary>
-    public void OnChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leavingMember)
+    public void OnMembershipChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leavingMember)
     {
         (_isMembershipChanging, HasMembershipChanged) = (true, true);
-        _pendingChanges.Add((change, node, node.BootNumber));
+        _pendingMembershipChanges.Add((change, node, node.BootNumber));
         if (leavingMember != NodeId.None)
             _membersRequestedForRemoval.Add(leavingMember);
     }
 
     /// <summary>Updates the settled configuration and the damage records from the leader's status.</summary>
-    public void Refresh()
+    public void RefreshFromLeaderStatus()
     {
-        _pendingChanges.RemoveAll(change => change.Request.IsOver || change.Node.BootNumber != change.Boot);
-        if (_pendingChanges.Count > 0 || _cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
+        _pendingMembershipChanges.RemoveAll(change => change.Request.IsOver || change.Node.BootNumber != change.Boot);
+        if (_pendingMembershipChanges.Count > 0 || _cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
             return;
         RaftStatus status = leader.Driver!.Status;
         Configuration config = _latestConfig = status.Configuration;
         // Also check the leader's own disk, because a slow leader can commit with its followers' acknowledgements alone.
         bool isConfigOnAllVoters = LogIndex.Min(status.Commit, status.Durable) >= status.ConfigurationIndex && !config.IsJoint
-            && status.Peers.All(peer => !config.IsVoter(peer.Peer) || HasConfiguration(peer, status));
+            && status.Peers.All(peer => !config.IsVoter(peer.Peer) || HasReplicatedConfiguration(peer, status));
         foreach (MemberIncarnation incarnation in isConfigOnAllVoters ? config.Incarnations : [])
             _membersWithRecordedIncarnation.Add(incarnation.Node);
         bool isSettled = status.Commit == status.Last.Index && status.Last.Term == status.Term && !config.IsJoint && config.Joining.IsEmpty;
@@ -253,8 +253,8 @@ internal sealed class FaultTracker
         foreach (NodeId member in _damagedMembers.Keys.ToArray())
         {
             // A member is intact again once all voters have recorded its new disk. A voter without that record would refuse to vote for the member.
-            bool isIntact = _damagedMembers[member] && isConfigOnAllVoters && _cluster.Network.Quarantine?.Member != member
-                && config.IsMember(member) && config.IncarnationOf(member) == _cluster.Node(member).Incarnation;
+            bool isIntact = _damagedMembers[member] && isConfigOnAllVoters && _cluster.Network.SinglePeerRestriction?.Member != member
+                && config.IsMember(member) && config.IncarnationOf(member) == _cluster.Node(member).DiskIncarnation;
             if (isIntact)
             {
                 _damagedMembers.Remove(member);
@@ -265,7 +265,7 @@ internal sealed class FaultTracker
 
     private bool IsDamageTolerated(NodeId member)
     {
-        Refresh();
+        RefreshFromLeaderStatus();
         bool isDamaged = IsDamaged(member);
         return _isMembershipChanging
             ? isDamaged && (_settledConfig.IsVoter(member) || !_latestConfig.IsVoter(member))
@@ -282,8 +282,8 @@ internal sealed class FaultTracker
     private void CountDivergenceChange(NodeId member) => _divergenceChangeCounts[member] = DivergenceChangeCount(member) + 1;
 
     // Whether a voter's current disk holds the configuration. The leader's match index counts only if it refers to that disk.
-    private bool HasConfiguration(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
-        && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).Incarnation;
+    private bool HasReplicatedConfiguration(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
+        && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).DiskIncarnation;
 
     private bool HasIntactQuorum(ReadOnlySpan<NodeId> voters, NodeId extraDamagedMember)
     {

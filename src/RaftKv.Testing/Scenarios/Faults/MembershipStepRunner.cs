@@ -31,15 +31,15 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
 
         void RequestUntilAdded()
         {
-            if (!faultTracker.IsMembershipChanging && !faultTracker.WasMember(node.Id) && FindLeader() is { } leader)
+            if (!faultTracker.IsMembershipChanging && !faultTracker.WasEverMember(node.Id) && FindLeader() is { } leader)
                 RequestChange(leader, MembershipChange.AddWitness(node.Id, SimulatedCluster.AddressOf(node.Id)), NodeId.None);
-            if (!faultTracker.WasMember(node.Id))
+            if (!faultTracker.WasEverMember(node.Id))
                 cluster.Events.ScheduleAfter(cluster.Options.TickMicros, RequestUntilAdded);
         }
     }
 
     /// <summary>Asks the leader to activate the newest log format that every member supports.</summary>
-    public void ActivateFormat()
+    public void ActivateNewestLogFormat()
     {
         if (FindLeader() is { } leader)
             _ = leader.Change(MembershipChange.ActivateFormat());
@@ -47,7 +47,7 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
 
     /// <summary>Runs a step whose argument is a member.</summary>
     /// <returns>False if the verb is not a membership step.</returns>
-    public bool TryRun(string verb, NodeId member)
+    public bool TryRunMemberStep(string verb, NodeId member)
     {
         switch (verb)
         {
@@ -81,5 +81,5 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
         cluster.Nodes.Count < cluster.Options.Members + NewNodesMax ? cluster.AddNode(leader.Formats) : null;
 
     private void RequestChange(SimulatedNode leader, MembershipChange change, NodeId leavingMember) =>
-        faultTracker.OnChangeRequested(leader.Change(change), leader, leavingMember);
+        faultTracker.OnMembershipChangeRequested(leader.Change(change), leader, leavingMember);
 }

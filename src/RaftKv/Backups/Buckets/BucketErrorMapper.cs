@@ -17,13 +17,13 @@ internal static class BucketErrorMapper
             $"it is in an archive tier ({code}). Rehydrate the file to read it, and exclude the backups from archiving lifecycle rules"),
         (429 or 503, _) => new IOException($"{action}: the service is throttling requests or is unavailable ({status} {code})."),
         (408 or (>= 500 and not 501), _) or (_, "RequestTimeout") => new IOException($"{action}: the service responded with {status} {code}."),
-        _ => new TargetRefusedException($"{action}: {Explain(status, code)}"),
+        _ => new TargetRefusedException($"{action}: {DescribeErrorResponse(status, code)}"),
     };
 
     /// <summary>Translates a failure without a response, such as a broken connection or missing credentials.</summary>
     public static IOException FromClientFailure(string action, Exception failure)
     {
-        string causeMessage = UrlRedactor.Redact(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
+        string causeMessage = UrlRedactor.RedactAllUrls(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
         string message = $"{action}: {causeMessage.TrimEnd('.')}.";
         List<Exception> exceptionChain = [];
         for (Exception? exception = failure; exception is not null; exception = exception.InnerException)
@@ -35,7 +35,7 @@ internal static class BucketErrorMapper
             : new TargetRefusedException(message);
     }
 
-    private static string Explain(int status, string? code) => (status, code) switch
+    private static string DescribeErrorResponse(int status, string? code) => (status, code) switch
     {
         (_, "NoSuchBucket") => "the bucket does not exist. Create it, or correct the URL.",
         (_, "ContainerNotFound") => "the container does not exist. Create it, or correct the URL.",

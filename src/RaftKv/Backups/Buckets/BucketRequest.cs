@@ -10,11 +10,11 @@ internal sealed class BucketRequest : IDisposable
 
     // Socket buffers and proxies accept megabytes at once, and only the response shows that they have arrived. So the timeouts start only when a link
     // of 128 kbit/s would have delivered them. Smaller socket buffers would not help with a proxy, or with an application's own client.
-    private const int BytesPerSecondMin = 16_000;
-    private const int BufferedBytesMax = 16 << 20;
+    private const int AssumedBytesPerSecondMin = 16_000;
+    private const int NetworkBufferedBytesMax = 16 << 20;
 
     private readonly Lock _lock = new();
-    private readonly BackupTransferContext? _transferContext = BackupTransferContext.Current;
+    private readonly BackupProgressContext? _transferContext = BackupProgressContext.Current;
     private readonly CancellationTokenSource _timeoutSource;
     private readonly CancellationTokenSource _linkedSource;
     private bool _isDisposed;
@@ -33,12 +33,12 @@ internal sealed class BucketRequest : IDisposable
     public Stream CreateBodyStream(ArraySegment<byte> bytes) => new ProgressReportingStream(bytes, this);
 
     /// <summary>Copies the response to a request for a range into the buffer, and returns the length of the whole object.</summary>
-    public async Task<long> ReceiveAsync(Stream body, string? contentRange, long offset, Memory<byte> buffer)
+    public async Task<long> ReadRangeResponseAsync(Stream body, string? contentRange, long offset, Memory<byte> buffer)
     {
         if (!ContentRangeHeaderValue.TryParse(contentRange, out ContentRangeHeaderValue? range) || range.From != offset || range.Length is null)
             throw new InvalidOperationException("The service did not return the requested range.");
         for (Memory<byte> remainingBuffer =
-            buffer[..(int)Math.Min(buffer.Length, range.Length.Value - offset)]; !remainingBuffer.IsEmpty; ReportProgress())
+            buffer[..(int)Math.Min(buffer.Length, range.Length.Value - offset)]; !remainingBuffer.IsEmpty; RestartIdleTimeouts())
             remainingBuffer =
                 remainingBuffer[await body.ReadAtLeastAsync(remainingBuffer, 1, throwOnEndOfStream: true, Token).ConfigureAwait(false)..];
         return range.Length.Value;
@@ -46,9 +46,9 @@ internal sealed class BucketRequest : IDisposable
 
     /// <summary>Restarts the timeout of this request, and that of its backup job.</summary>
     /// <param name="unconfirmedBytes">How many bytes were sent that the service may not have received yet.</param>
-    public void ReportProgress(long unconfirmedBytes = 0)
+    public void RestartIdleTimeouts(long unconfirmedBytes = 0)
     {
-        TimeSpan transitTime = TimeSpan.FromSeconds(Math.Min(unconfirmedBytes, BufferedBytesMax) / BytesPerSecondMin);
+        TimeSpan transitTime = TimeSpan.FromSeconds(Math.Min(unconfirmedBytes, NetworkBufferedBytesMax) / AssumedBytesPerSecondMin);
         lock (_lock)
         {
             // The HTTP client may still read the body after an early response has ended the request.
@@ -76,7 +76,7 @@ internal sealed class BucketRequest : IDisposable
         public override int Read(byte[] buffer, int offset, int count)
         {
             int bytesRead = base.Read(buffer, offset, count);
-            request.ReportProgress(unconfirmedBytes: Position);
+            request.RestartIdleTimeouts(unconfirmedBytes: Position);
             return bytesRead;
         }
     }

@@ -13,9 +13,9 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     // length. The parts grow only if a file is much longer than expected, which allows files of 500 GB.
     private const int PartBytesMin = 5 << 20;
     private const int PartBytesMax = 1 << 30;
-    private const int PartsExpectedMax = 5000;
+    private const int PlannedPartCountMax = 5000;
     private const int EqualSizePartsMax = 6000;
-    private const int PartsPerSizeStep = 80;
+    private const int PartsPerSizeIncrease = 80;
     private const int CopyBufferBytes = 64 * 1024;
 
     private const int ReadAttemptsMax = 3;
@@ -23,21 +23,21 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     internal TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
     /// <summary>The prefix of all object keys. It is empty or ends in a slash.</summary>
-    protected string Prefix { get; } = prefix.Trim('/') is { Length: > 0 } folder ? folder + "/" : "";
+    protected string ObjectKeyPrefix { get; } = prefix.Trim('/') is { Length: > 0 } folder ? folder + "/" : "";
 
     public async Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
         using MemoryStream part = new();
-        long expectedBytes = content.CanSeek ? content.Length : BackupTransferContext.Current?.ExpectedBytes ?? 0;
-        int partBytes = (int)Math.Clamp(expectedBytes / PartsExpectedMax, PartBytesMin, PartBytesMax);
+        long expectedBytes = content.CanSeek ? content.Length : BackupProgressContext.Current?.ExpectedBytes ?? 0;
+        int partBytes = (int)Math.Clamp(expectedBytes / PlannedPartCountMax, PartBytesMin, PartBytesMax);
         if (FillPart(part, content, partBytes))
-            await UploadMultipartAsync(Prefix + name, ReadParts(part, content, partBytes), cancellationToken).ConfigureAwait(false);
+            await UploadMultipartAsync(ObjectKeyPrefix + name, ReadParts(part, content, partBytes), cancellationToken).ConfigureAwait(false);
         else
-            await PutAsync(Prefix + name, AsSegment(part), cancellationToken).ConfigureAwait(false);
+            await PutAsync(ObjectKeyPrefix + name, AsSegment(part), cancellationToken).ConfigureAwait(false);
     }
 
     public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) =>
-        RangeRequestStream.OpenAsync((offset, buffer, token) => ReadAsync(Prefix + name, offset, buffer, token), cancellationToken);
+        RangeRequestStream.OpenAsync((offset, buffer, token) => ReadAsync(ObjectKeyPrefix + name, offset, buffer, token), cancellationToken);
 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
@@ -46,17 +46,18 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
         // A page may be empty although more follow.
         do
         {
-            (IEnumerable<string> keys, pageToken) = await RequestAsync("list", request => ListPageAsync(pageToken, request.Token), cancellationToken)
+            (IEnumerable<string> keys, pageToken) = await SendWithTimeoutAsync(
+                "list", request => ListPageAsync(pageToken, request.Token), cancellationToken)
                 .ConfigureAwait(false);
-            names.AddRange(keys.Select(key => key[Prefix.Length..]));
+            names.AddRange(keys.Select(key => key[ObjectKeyPrefix.Length..]));
         }
         while (!string.IsNullOrEmpty(pageToken));
         return names;
     }
 
-    public Task DeleteAsync(string name, CancellationToken cancellationToken) => RemoveAsync(Prefix + name, cancellationToken);
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) => DeleteObjectAsync(ObjectKeyPrefix + name, cancellationToken);
 
-    public override string ToString() => $"{bucket}/{Prefix}".TrimEnd('/');
+    public override string ToString() => $"{bucket}/{ObjectKeyPrefix}".TrimEnd('/');
 
     /// <summary>Stores an object with one request.</summary>
     protected abstract Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken);
@@ -64,12 +65,12 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     /// <summary>Stores an object that appears only after its last part. Each part is valid until the next is read.</summary>
     protected abstract Task UploadMultipartAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken);
 
-    protected abstract Task RemoveAsync(string key, CancellationToken cancellationToken);
+    protected abstract Task DeleteObjectAsync(string key, CancellationToken cancellationToken);
 
-    /// <inheritdoc cref="BucketRequest.ReceiveAsync"/>
+    /// <inheritdoc cref="BucketRequest.ReadRangeResponseAsync"/>
     protected abstract Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request);
 
-    /// <summary>Lists keys directly below <see cref="Prefix"/>, and returns the token of the next page if there is one.</summary>
+    /// <summary>Lists keys directly below <see cref="ObjectKeyPrefix"/>, and returns the token of the next page if there is one.</summary>
     protected abstract Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken);
 
     /// <summary>Returns the HTTP status and error code, or null if the exception does not represent a response from the service.</summary>
@@ -79,13 +80,13 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     /// <exception cref="FileNotFoundException">The object does not exist.</exception>
     /// <exception cref="InvalidDataException">The object is archived.</exception>
     /// <exception cref="IOException">The request failed for another reason.</exception>
-    protected async Task<T> RequestAsync<T>(string verb, Func<BucketRequest, Task<T>> send, CancellationToken cancellationToken)
+    protected async Task<T> SendWithTimeoutAsync<T>(string verb, Func<BucketRequest, Task<T>> send, CancellationToken cancellationToken)
     {
         using BucketRequest request = new(TimeProvider, cancellationToken);
         try
         {
             T response = await send(request).ConfigureAwait(false);
-            request.ReportProgress();
+            request.RestartIdleTimeouts();
             return response;
         }
         catch (Exception failure)
@@ -122,11 +123,12 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
         {
             yield return AsSegment(part);
             _ = FillPart(
-                part, content, (int)Math.Min(PartBytesMax, partBytes * (1 + (Math.Max(0, sentPartCount - EqualSizePartsMax) / PartsPerSizeStep))));
+                part, content,
+                (int)Math.Min(PartBytesMax, partBytes * (1 + (Math.Max(0, sentPartCount - EqualSizePartsMax) / PartsPerSizeIncrease))));
         }
     }
 
-    private Task<long> ReadAsync(string key, long offset, Memory<byte> buffer, CancellationToken cancellationToken) => RequestAsync(
+    private Task<long> ReadAsync(string key, long offset, Memory<byte> buffer, CancellationToken cancellationToken) => SendWithTimeoutAsync(
         "read from",
         async request =>
         {

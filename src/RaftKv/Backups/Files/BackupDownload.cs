@@ -70,7 +70,8 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
         int filledBytes = 0;
         while (filledBytes < _buffer.Length && !_isAtEndOfFile)
         {
-            int bytesRead = retryPolicy.Run(() => Read(_buffer, filledBytes), () => $"Cannot read {name} at offset {_offset}", cancellationToken);
+            int bytesRead = retryPolicy.RunWithRetries(
+                () => Read(_buffer, filledBytes), () => $"Cannot read {name} at offset {_offset}", cancellationToken);
             (filledBytes, _offset, _isAtEndOfFile) = (filledBytes + bytesRead, _offset + bytesRead, bytesRead == 0);
         }
         return _buffer.AsMemory(0, filledBytes);
@@ -87,7 +88,7 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
                 Skip(_file, _offset);
             }
             Stream file = _file;
-            return _attempt.Call(() => file.Read(buffer, start, buffer.Length - start));
+            return _attempt.CallWithTimeout(() => file.Read(buffer, start, buffer.Length - start));
         }
         catch
         {
@@ -102,11 +103,11 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
     {
         if (count > 0 && file.CanSeek)
         {
-            _attempt!.Call(() => file.Seek(count, SeekOrigin.Begin));
+            _attempt!.CallWithTimeout(() => file.Seek(count, SeekOrigin.Begin));
             return;
         }
         byte[] discardBuffer = new byte[Math.Min(PieceBytes, count)];
         for (int bytesRead = 1; count > 0 && bytesRead > 0; count -= bytesRead)
-            bytesRead = _attempt!.Call(() => file.Read(discardBuffer, 0, (int)Math.Min(discardBuffer.Length, count)));
+            bytesRead = _attempt!.CallWithTimeout(() => file.Read(discardBuffer, 0, (int)Math.Min(discardBuffer.Length, count)));
     }
 }

@@ -5,9 +5,9 @@ namespace RaftKv.Backups;
 /// <summary>Converts between the content of a backup and the bytes in the target: checksummed frames, encrypted if there is a key.</summary>
 internal static class BackupFileCodec
 {
-    /// <inheritdoc cref="BackupFrameCodec.Write"/>
-    public static IEnumerable<ReadOnlyMemory<byte>> Write(string name, IEnumerable<ReadOnlyMemory<byte>> content, BackupKeyRing keys) =>
-        FileEncryptor.Encrypt(keys.Current, name, BackupFrameCodec.Write(name, content));
+    /// <inheritdoc cref="BackupFrameCodec.EncodeFrames"/>
+    public static IEnumerable<ReadOnlyMemory<byte>> Encode(string name, IEnumerable<ReadOnlyMemory<byte>> content, BackupKeyRing keys) =>
+        FileEncryptor.Encrypt(keys.Current, name, BackupFrameCodec.EncodeFrames(name, content));
 
     /// <summary>Returns a file's content in verified chunks. Each chunk is valid until the next is requested.</summary>
     /// <param name="name">The file's name.</param>
@@ -16,12 +16,12 @@ internal static class BackupFileCodec
     /// <param name="onKeyId">Receives the ID of the file's key, or 0 for a plain file.</param>
     /// <exception cref="InvalidDataException">The file is truncated or damaged. The message includes the offset.</exception>
     /// <exception cref="RaftKvException">The file needs another key.</exception>
-    public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file, BackupKeyRing keys, Action<long>? onKeyId = null)
+    public static IEnumerable<ReadOnlyMemory<byte>> DecodeAndVerify(string name, Stream file, BackupKeyRing keys, Action<long>? onKeyId = null)
     {
         using DecryptingStream decryptedStream = new(file, name, keys);
         onKeyId?.Invoke(decryptedStream.KeyId);
-        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.Read(name, decryptedStream))
+        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.ReadVerifiedPayloads(name, decryptedStream))
             yield return piece;
-        decryptedStream.RequireEnd();
+        decryptedStream.VerifyEndOfFile();
     }
 }

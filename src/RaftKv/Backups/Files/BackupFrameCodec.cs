@@ -18,7 +18,7 @@ internal static class BackupFrameCodec
     private static ReadOnlySpan<byte> FileHeader => "RKBK\u0001\0\0\0"u8;
 
     /// <summary>Frames the content, and returns the file in chunks. Each chunk is valid until the next is requested.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Write(string name, IEnumerable<ReadOnlyMemory<byte>> content)
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeFrames(string name, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         yield return FileHeader.ToArray();
         uint checksum = ChecksumSeed(name);
@@ -45,7 +45,7 @@ internal static class BackupFrameCodec
 
     /// <summary>Returns a file's content in verified chunks. Each chunk is valid until the next is requested.</summary>
     /// <exception cref="InvalidDataException">The file is truncated or damaged. The message includes the offset.</exception>
-    public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file)
+    public static IEnumerable<ReadOnlyMemory<byte>> ReadVerifiedPayloads(string name, Stream file)
     {
         byte[] header = new byte[HeaderBytes];
         byte[] payload = [];

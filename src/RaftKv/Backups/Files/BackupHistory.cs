@@ -14,7 +14,7 @@ internal sealed class BackupHistory
     {
         Id = id;
         foreach (BackupFileName file in files.Where(file => file.HistoryId == id))
-            (file.IsFull ? _fullBackupsById : _changeFilesById)[file.Id] = file;
+            (file.IsFullBackup ? _fullBackupsById : _changeFilesById)[file.Id] = file;
         ComputeTreePositions();
         ChangeFiles = [.. _changeFilesById.Values.OrderBy(SortKey)];
         FullBackups = [.. _fullBackupsById.Values.OrderBy(
@@ -33,7 +33,7 @@ internal sealed class BackupHistory
     public BackupFileName NewestChangeFile => ChangeFiles[^1];
 
     /// <summary>Whether the history has its first change file but no full backup, as when the first one was interrupted.</summary>
-    public bool IsUnfinished => FullBackups.Count == 0 && ChangeFiles is [{ ParentId: 0 }, ..];
+    public bool LacksFirstFullBackup => FullBackups.Count == 0 && ChangeFiles is [{ ParentId: 0 }, ..];
 
     public bool Contains(BackupFileName changeFile) => _changeFilesById.ContainsKey(changeFile.Id);
 
@@ -44,26 +44,27 @@ internal sealed class BackupHistory
     public BackupHistory Without(IEnumerable<BackupFileName> files) => new(Id, FullBackups.Concat(ChangeFiles).Except(files));
 
     /// <summary>Returns a change file and its ancestors, newest first. Stops at the first missing file.</summary>
-    public IEnumerable<BackupFileName> Ancestry(BackupFileName lastChangeFile)
+    public IEnumerable<BackupFileName> SelfAndAncestors(BackupFileName lastChangeFile)
     {
         for (BackupFileName? file = lastChangeFile; file is not null; file = ParentOf(file))
             yield return file;
     }
 
     /// <summary>Returns the change files that are not on a side branch, oldest first.</summary>
-    public BackupFileName[] MainChain()
+    public BackupFileName[] MainBranchChangeFiles()
     {
-        HashSet<BackupFileName> mainChainFiles = [.. ChangeFiles.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(Ancestry)];
+        HashSet<BackupFileName> mainChainFiles =
+            [.. ChangeFiles.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(SelfAndAncestors)];
         return [.. ChangeFiles.Where(mainChainFiles.Contains)];
     }
 
     /// <summary>Returns the full backups from which a change file can be restored, newest first.</summary>
-    public IEnumerable<BackupFileName> FullBackupsBefore(BackupFileName lastChangeFile) =>
-        Ancestry(lastChangeFile).Select(FullBackupOf).OfType<BackupFileName>();
+    public IEnumerable<BackupFileName> BaseFullBackupsFor(BackupFileName lastChangeFile) =>
+        SelfAndAncestors(lastChangeFile).Select(FullBackupOf).OfType<BackupFileName>();
 
     /// <summary>Returns the change files from a full backup up to <paramref name="lastChangeFile"/>, oldest first.</summary>
     public IReadOnlyList<BackupFileName> ChangeFilesBetween(BackupFileName fullBackup, BackupFileName lastChangeFile) =>
-        [.. Ancestry(lastChangeFile).TakeWhile(file => file.Id != fullBackup.Id).Append(_changeFilesById[fullBackup.Id]).Reverse()];
+        [.. SelfAndAncestors(lastChangeFile).TakeWhile(file => file.Id != fullBackup.Id).Append(_changeFilesById[fullBackup.Id]).Reverse()];
 
     /// <summary>Returns each restorable change file, oldest first, with the oldest full backup that it can be restored from.</summary>
     public IEnumerable<(BackupFileName Changes, BackupFileName Full)> RestorableFiles()
@@ -77,7 +78,7 @@ internal sealed class BackupHistory
     }
 
     /// <summary>Returns the change files whose parent is missing although older files exist.</summary>
-    public IEnumerable<BackupFileName> Orphans() =>
+    public IEnumerable<BackupFileName> ChangeFilesMissingParent() =>
         ChangeFiles.Skip(1).Where(
             file => file.ParentId != 0 && ParentOf(file) is null && FullBackupOf(file) is null && ChangeFiles[0].Revision <= file.FromRevision);
 
@@ -98,7 +99,7 @@ internal sealed class BackupHistory
 
     private (long, long, DateTimeOffset, int, DateTimeOffset, long) SortKey(BackupFileName file)
     {
-        (BackupFileName root, int depth) = file.IsFull ? (file, 0) : _treePositions[file.Id];
+        (BackupFileName root, int depth) = file.IsFullBackup ? (file, 0) : _treePositions[file.Id];
         return (file.Revision, root.FromRevision, root.CapturedAt, depth, file.CapturedAt, file.Id);
     }
 

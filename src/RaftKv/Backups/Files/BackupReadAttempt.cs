@@ -16,7 +16,7 @@ internal sealed class BackupReadAttempt : IDisposable
     private readonly CancellationTokenSource _linkedSource;
     private Task _callTask = Task.CompletedTask;
     private Stream? _file;
-    private bool _isWaiting;
+    private bool _isCallInFlight;
 
     /// <param name="clock">Measures the timeout. If it is null, calls run on the caller's thread and never time out.</param>
     /// <param name="cancellationToken">Cancels the restore.</param>
@@ -27,25 +27,26 @@ internal sealed class BackupReadAttempt : IDisposable
         _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _timeoutSource.Token);
     }
 
-    public IReadOnlyList<string> List(IBackupTarget target) => Call(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
+    public IReadOnlyList<string> List(IBackupTarget target) => CallWithTimeout(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
 
     /// <summary>Opens a file, which this attempt owns.</summary>
-    public Stream Open(IBackupTarget target, string name) => Call(() => _file = target.OpenAsync(name, _linkedSource.Token).GetAwaiter().GetResult());
+    public Stream Open(IBackupTarget target, string name) =>
+        CallWithTimeout(() => _file = target.OpenAsync(name, _linkedSource.Token).GetAwaiter().GetResult());
 
     /// <summary>Runs a call that may block. If this method throws, the call may still be running.</summary>
-    public T Call<T>(Func<T> call)
+    public T CallWithTimeout<T>(Func<T> call)
     {
         _cancellation.ThrowIfCancellationRequested();
         if (!_hasTimeout)
             return call();
         T result = default!;
-        SetWaiting(true);
+        SetCallInFlight(true);
         try
         {
             // The call gets its own thread, because a target may block and ignore the token.
             _callTask = ThreadScheduler.Instance.RunAsync(() =>
             {
-                BackupTransferContext.Current = new BackupTransferContext(ExtendDeadline, ExpectedBytes: 0);
+                BackupProgressContext.Current = new BackupProgressContext(ExtendDeadline, ExpectedBytes: 0);
                 result = call();
                 return Task.CompletedTask;
             });
@@ -60,7 +61,7 @@ internal sealed class BackupReadAttempt : IDisposable
         }
         finally
         {
-            SetWaiting(false);
+            SetCallInFlight(false);
         }
     }
 
@@ -83,11 +84,11 @@ internal sealed class BackupReadAttempt : IDisposable
     }
 
     // The timeout runs only during a call, because a prefetched file may be idle for a long time before the restore reads it.
-    private void SetWaiting(bool isWaiting)
+    private void SetCallInFlight(bool isWaiting)
     {
         lock (_lock)
         {
-            _isWaiting = isWaiting;
+            _isCallInFlight = isWaiting;
 #pragma warning disable RS0030 // The source has a TimeProvider.
             _timeoutSource.CancelAfter(isWaiting ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
 #pragma warning restore RS0030
@@ -98,7 +99,7 @@ internal sealed class BackupReadAttempt : IDisposable
     {
         lock (_lock)
         {
-            if (_isWaiting)
+            if (_isCallInFlight)
 #pragma warning disable RS0030 // The source has a TimeProvider.
                 _timeoutSource.CancelAfter(BucketRequest.IdleTimeMax + transitTime);
 #pragma warning restore RS0030

@@ -3,12 +3,12 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Backups;
 
 /// <summary>Repeats a restore's request to its target, with exponential backoff. The calling thread blocks meanwhile.</summary>
-internal sealed class BackupReadRetryPolicy(BlockingJobRunner jobRunner, RestoreReporter? reporter, TimeProvider? timeoutClock)
+internal sealed class BackupReadRetryPolicy(BlockingJobRunner jobRunner, RestoreProgressReporter? reporter, TimeProvider? timeoutClock)
 {
     public static readonly TimeSpan RetryDurationMax = TimeSpan.FromMinutes(5);
 
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan BackoffMin = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan BackoffMax = TimeSpan.FromSeconds(10);
 
     public BackupReadAttempt BeginAttempt(CancellationToken cancellationToken) => new(timeoutClock, cancellationToken);
 
@@ -16,11 +16,11 @@ internal sealed class BackupReadRetryPolicy(BlockingJobRunner jobRunner, Restore
     /// <param name="request">Makes one attempt.</param>
     /// <param name="describeFailure">Returns what has failed, such as "Cannot list the backups".</param>
     /// <param name="cancellationToken">Cancels the retries.</param>
-    public T Run<T>(Func<T> request, Func<string> describeFailure, CancellationToken cancellationToken)
+    public T RunWithRetries<T>(Func<T> request, Func<string> describeFailure, CancellationToken cancellationToken)
     {
         long startTimestamp = jobRunner.Scheduler.GetTimestamp();
         // The jitter keeps parallel downloads from retrying together against a service that throttles them.
-        Backoff backoff = new(PauseMin, PauseMax, () => (jobRunner.Scheduler.NextRandom() & 0xFF) / 256.0);
+        Backoff backoff = new(BackoffMin, BackoffMax, () => (jobRunner.Scheduler.NextRandom() & 0xFF) / 256.0);
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();

@@ -21,50 +21,51 @@ internal sealed class BackupReader
     /// <param name="timeProvider">Selects the scheduler for threads and pauses.</param>
     /// <param name="reporter">Receives progress and retries. May be null.</param>
     /// <param name="cancellationToken">Cancels each wait, even if the target ignores the token.</param>
-    public BackupReader(IBackupTarget target, TimeProvider timeProvider, RestoreReporter? reporter, CancellationToken cancellationToken)
+    public BackupReader(IBackupTarget target, TimeProvider timeProvider, RestoreProgressReporter? reporter, CancellationToken cancellationToken)
         : this(target, timeProvider, TimeoutClockOf(target, timeProvider), reporter, cancellationToken)
     {
     }
 
     /// <summary>Lets a test choose the clock of each <see cref="BackupReadAttempt"/>.</summary>
     public BackupReader(
-        IBackupTarget target, TimeProvider timeProvider, TimeProvider? timeoutClock, RestoreReporter? reporter, CancellationToken cancellationToken)
+        IBackupTarget target, TimeProvider timeProvider, TimeProvider? timeoutClock, RestoreProgressReporter? reporter,
+        CancellationToken cancellationToken)
     {
         (_target, _jobRunner, Reporter, _cancellation) = (target, new BlockingJobRunner(timeProvider), reporter, cancellationToken);
         _retryPolicy = new BackupReadRetryPolicy(_jobRunner, reporter, timeoutClock);
     }
 
     private BackupReader(BackupReader other, BackupKeyRing keys) =>
-        (_target, _jobRunner, _retryPolicy, _cancellation, Reporter, Keys) =
+        (_target, _jobRunner, _retryPolicy, _cancellation, Reporter, DecryptionKeys) =
             (other._target, other._jobRunner, other._retryPolicy, other._cancellation, other.Reporter, keys);
 
-    public RestoreReporter? Reporter { get; }
+    public RestoreProgressReporter? Reporter { get; }
 
-    public BackupKeyRing Keys { get; init; } = BackupKeyRing.None;
+    public BackupKeyRing DecryptionKeys { get; init; } = BackupKeyRing.None;
 
     /// <summary>The key ID of the file that was read last, or 0 if it was plain.</summary>
-    public long LastKeyId { get; private set; }
+    public long LastFileEncryptionKeyId { get; private set; }
 
     public static IBackupTarget ResolveTarget(string? folder, IBackupTarget? target) =>
-        target ?? (BucketUrl.IsBucketUrl(folder)
-            ? BucketUrl.Open(folder)
-            : new FolderTarget(folder ?? throw new ArgumentException(
+        target ?? (BucketUrlResolver.IsBucketUrl(folder)
+            ? BucketUrlResolver.CreateBackupTarget(folder)
+            : new FolderBackupTarget(folder ?? throw new ArgumentException(
                 "No backup location is configured. Specify a folder or a target.", nameof(folder))));
 
     /// <summary>Returns a reader that also has the given keys.</summary>
-    public BackupReader WithKeys(BackupKeyRing keys) => new(this, Keys.Union(keys));
+    public BackupReader WithAdditionalKeys(BackupKeyRing keys) => new(this, DecryptionKeys.Union(keys));
 
-    public IReadOnlyList<string> List() => _retryPolicy.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
+    public IReadOnlyList<string> ListFileNames() => _retryPolicy.RunWithRetries(ListOnce, static () => "Cannot list the backups", _cancellation);
 
     /// <summary>Copies any file as it is.</summary>
-    public void Copy(string name, Stream destination)
+    public void CopyRawFile(string name, Stream destination)
     {
         using BackupDownload download = new(_target, name, _retryPolicy, _cancellation);
         foreach (ReadOnlyMemory<byte> piece in download.ReadPieces())
             destination.Write(piece.Span);
     }
 
-    /// <inheritdoc cref="BackupFileCodec.Read" path="/*[not(self::param)]"/>
+    /// <inheritdoc cref="BackupFileCodec.DecodeAndVerify" path="/*[not(self::param)]"/>
     public IEnumerable<ReadOnlyMemory<byte>> Read(BackupFileName name)
     {
         using BackupDownload download = new(_target, name, _retryPolicy, _cancellation);
@@ -102,7 +103,7 @@ internal sealed class BackupReader
     // Returns null, for no timeout, in two cases. A simulation has only one thread, so it cannot abandon a call. A folder's calls cannot be canceled,
     // and a retry would block in the same way.
     private static TimeProvider? TimeoutClockOf(IBackupTarget target, TimeProvider timeProvider) =>
-        Scheduler.Of(timeProvider) is ThreadScheduler && target is not FolderTarget ? TimeProvider.System : null;
+        Scheduler.FromTimeProvider(timeProvider) is ThreadScheduler && target is not FolderBackupTarget ? TimeProvider.System : null;
 
     // Does not wait for the thread, which may hang in the target.
     private static void CloseDownload((BackupDownload Download, Task Ahead) file) =>
@@ -112,7 +113,7 @@ internal sealed class BackupReader
     {
         using IEnumerator<ReadOnlyMemory<byte>> pieces = download.ReadPieces().GetEnumerator();
         using ChunkEnumeratorStream file = new(pieces);
-        foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.Read(name, file, Keys, keyId => RecordKeyId(name, keyId)))
+        foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(name, file, DecryptionKeys, keyId => RecordKeyId(name, keyId)))
             yield return piece;
     }
 
@@ -120,9 +121,9 @@ internal sealed class BackupReader
     // write to the target could forge one.
     private void RecordKeyId(BackupFileName name, long keyId)
     {
-        if (keyId == 0 && Keys.Current is not null && !_hasReadUnencryptedFile)
+        if (keyId == 0 && DecryptionKeys.Current is not null && !_hasReadUnencryptedFile)
             Reporter?.Warn($"{name} is not encrypted, so its authenticity cannot be verified with the encryption key.");
-        (LastKeyId, _hasReadUnencryptedFile) = (keyId, _hasReadUnencryptedFile || keyId == 0);
+        (LastFileEncryptionKeyId, _hasReadUnencryptedFile) = (keyId, _hasReadUnencryptedFile || keyId == 0);
     }
 
     private IReadOnlyList<string> ListOnce()

@@ -17,7 +17,7 @@ internal sealed record BackupState
     public static ReadOnlyMemory<byte> BlobName { get; } = BlobNames.Record(KeyRange.ToUtf8(RecordName));
 
     /// <summary>The version of the record, or 0 if it does not exist yet.</summary>
-    public long Version { get; init; }
+    public long RecordVersion { get; init; }
 
     /// <inheritdoc cref="BackupFileName.HistoryId"/>
     public ulong HistoryId { get; init; }
@@ -29,43 +29,43 @@ internal sealed record BackupState
     public BackupFileName? LastFullBackup { get; init; }
 
     /// <summary>The digests of the lease table and the record table as of <see cref="LastChangeFile"/>.</summary>
-    public (long Leases, long Records) TableDigests { get; init; }
+    public (long Leases, long Records) LeaseAndRecordDigests { get; init; }
 
-    public DateTimeOffset? LastGoodTime { get; init; }
+    public DateTimeOffset? LastSuccessTime { get; init; }
 
-    public long LastGoodRevision { get; init; }
+    public long LastSuccessRevision { get; init; }
 
     public string? Failure { get; init; }
 
     public DateTimeOffset? FailedAt { get; init; }
 
     /// <summary>The index of the last log entry that <see cref="LastChangeFile"/> includes.</summary>
-    public long LastLogIndex { get; init; }
+    public long LastBackedUpLogIndex { get; init; }
 
-    /// <summary>The <see cref="BackupFileName.Generation"/> of the last scheduled full backup, or 0 if there is none.</summary>
-    public long Generation { get; init; }
+    /// <summary>The <see cref="BackupFileName.FullBackupGeneration"/> of the last scheduled full backup, or 0 if there is none.</summary>
+    public long FullBackupGeneration { get; init; }
 
     /// <summary>The total time that leaders have run since the last scheduled full backup began.</summary>
-    public TimeSpan FullBackupAge { get; init; }
+    public TimeSpan LeaderTimeSinceFullBackup { get; init; }
 
     /// <summary>The history that this history replaces. Reset to 0 once the <see cref="HistoryReplacementMarker"/> files are written.</summary>
-    public ulong OriginHistoryId { get; init; }
+    public ulong ReplacedHistoryId { get; init; }
 
     /// <inheritdoc cref="HistoryReplacementMarker.SharedRevision"/>
-    public long SharedRevision { get; init; }
+    public long LastRevisionBeforeFork { get; init; }
 
     /// <summary>The ID of the encryption key of <see cref="LastChangeFile"/>, or 0 if it is plain. A new history inherits it.</summary>
-    public long KeyId { get; init; }
+    public long EncryptionKeyId { get; init; }
 
     /// <summary>
     /// Whether the key has changed since <see cref="LastFullBackup"/> began, so that the newest state needs more than the current key.
     /// </summary>
-    public bool HasMixedKeys { get; init; }
+    public bool HasKeyChangedSinceFullBackup { get; init; }
 
     /// <summary>The newest full backup holds nothing that was deleted or overwritten before this revision.</summary>
     public long ErasedRevision { get; init; }
 
-    /// <summary>The last <see cref="Generation"/> whose full backup is older than the erasure at <see cref="ErasedRevision"/>.</summary>
+    /// <summary>The last <see cref="FullBackupGeneration"/> whose full backup is older than the erasure at <see cref="ErasedRevision"/>.</summary>
     public long LastGenerationBeforeErasure { get; init; }
 
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
@@ -79,13 +79,13 @@ internal sealed record BackupState
         bool isKnownFormat = reader.ReadByte() == Format;
         BackupState state = new()
         {
-            Version = record.Version,
+            RecordVersion = record.Version,
             HistoryId = (ulong)reader.ReadInt64(),
             LastChangeFile = BackupFileName.Parse(ReadText(ref reader)),
             LastFullBackup = BackupFileName.Parse(ReadText(ref reader)),
-            TableDigests = (reader.ReadInt64(), reader.ReadInt64()),
-            LastGoodTime = ReadTime(ref reader),
-            LastGoodRevision = reader.ReadVarint(long.MaxValue),
+            LeaseAndRecordDigests = (reader.ReadInt64(), reader.ReadInt64()),
+            LastSuccessTime = ReadTime(ref reader),
+            LastSuccessRevision = reader.ReadVarint(long.MaxValue),
             Failure = ReadText(ref reader) is { Length: > 0 } failure ? failure : null,
             FailedAt = ReadTime(ref reader),
         };
@@ -94,15 +94,15 @@ internal sealed record BackupState
         {
             state = state with
             {
-                LastLogIndex = reader.ReadVarint(long.MaxValue),
-                Generation = reader.ReadVarint(BackupFileName.IdMask),
-                FullBackupAge = TimeSpan.FromTicks(reader.ReadVarint(long.MaxValue / 2)),
-                OriginHistoryId = (ulong)reader.ReadInt64(),
-                SharedRevision = reader.ReadVarint(long.MaxValue),
+                LastBackedUpLogIndex = reader.ReadVarint(long.MaxValue),
+                FullBackupGeneration = reader.ReadVarint(BackupFileName.IdMask),
+                LeaderTimeSinceFullBackup = TimeSpan.FromTicks(reader.ReadVarint(long.MaxValue / 2)),
+                ReplacedHistoryId = (ulong)reader.ReadInt64(),
+                LastRevisionBeforeFork = reader.ReadVarint(long.MaxValue),
             };
         }
         if (!reader.IsFullyRead)
-            state = state with { KeyId = reader.ReadInt64(), HasMixedKeys = reader.ReadByte() != 0 };
+            state = state with { EncryptionKeyId = reader.ReadInt64(), HasKeyChangedSinceFullBackup = reader.ReadByte() != 0 };
         if (!reader.IsFullyRead)
         {
             state = state with
@@ -111,31 +111,31 @@ internal sealed record BackupState
                 LastGenerationBeforeErasure = reader.ReadVarint(BackupFileName.IdMask),
             };
         }
-        return isKnownFormat && !reader.HasFailed ? state : new BackupState { Version = record.Version };
+        return isKnownFormat && !reader.HasFailed ? state : new BackupState { RecordVersion = record.Version };
     }
 
-    public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>
+    public ReadOnlyMemory<byte> Encode() => FieldWriter.MeasureAndWrite(writer =>
     {
         writer.WriteByte(Format);
         writer.WriteInt64((long)HistoryId);
         writer.WriteBytes(Encoding.UTF8.GetBytes(LastChangeFile?.ToString() ?? ""));
         writer.WriteBytes(Encoding.UTF8.GetBytes(LastFullBackup?.ToString() ?? ""));
-        writer.WriteInt64(TableDigests.Leases);
-        writer.WriteInt64(TableDigests.Records);
-        writer.WriteVarint(LastGoodTime?.UtcTicks ?? 0);
-        writer.WriteVarint(LastGoodRevision);
+        writer.WriteInt64(LeaseAndRecordDigests.Leases);
+        writer.WriteInt64(LeaseAndRecordDigests.Records);
+        writer.WriteVarint(LastSuccessTime?.UtcTicks ?? 0);
+        writer.WriteVarint(LastSuccessRevision);
         writer.WriteBytes(Encoding.UTF8.GetBytes(Failure ?? ""));
         writer.WriteVarint(FailedAt?.UtcTicks ?? 0);
-        writer.WriteVarint(LastLogIndex);
-        writer.WriteVarint(Generation);
-        writer.WriteVarint(FullBackupAge.Ticks);
-        writer.WriteInt64((long)OriginHistoryId);
-        writer.WriteVarint(SharedRevision);
+        writer.WriteVarint(LastBackedUpLogIndex);
+        writer.WriteVarint(FullBackupGeneration);
+        writer.WriteVarint(LeaderTimeSinceFullBackup.Ticks);
+        writer.WriteInt64((long)ReplacedHistoryId);
+        writer.WriteVarint(LastRevisionBeforeFork);
         // Without encryption and erasure the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
-        if (KeyId == 0 && !HasMixedKeys && ErasedRevision == 0)
+        if (EncryptionKeyId == 0 && !HasKeyChangedSinceFullBackup && ErasedRevision == 0)
             return;
-        writer.WriteInt64(KeyId);
-        writer.WriteByte(HasMixedKeys ? (byte)1 : (byte)0);
+        writer.WriteInt64(EncryptionKeyId);
+        writer.WriteByte(HasKeyChangedSinceFullBackup ? (byte)1 : (byte)0);
         if (ErasedRevision == 0)
             return;
         writer.WriteVarint(ErasedRevision);

@@ -19,13 +19,13 @@ internal static class ChangeFileCompressor
             buffer.Write(piece.Span);
             if (buffer.WrittenCount < CompressedBlockWriter.TargetUncompressedBytes)
                 continue;
-            ReadOnlyMemory<byte> block = blockWriter.Write(buffer.WrittenSpan, offset);
+            ReadOnlyMemory<byte> block = blockWriter.EncodeBlock(buffer.WrittenSpan, offset);
             offset += block.Length;
             buffer.ResetWrittenCount();
             yield return block;
         }
         if (buffer.WrittenCount > 0)
-            yield return blockWriter.Write(buffer.WrittenSpan, offset);
+            yield return blockWriter.EncodeBlock(buffer.WrittenSpan, offset);
     }
 
     /// <summary>Returns the plain content in pieces. Each piece is valid until the next is requested.</summary>

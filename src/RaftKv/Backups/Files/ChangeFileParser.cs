@@ -29,17 +29,18 @@ internal static class ChangeFileParser
     /// <summary>
     /// Whether two change files have different writes in the revision range (after, last]. Returns false if a file is damaged or missing.
     /// </summary>
-    public static bool HaveConflict(
+    public static bool HaveDifferentWrites(
         IEnumerable<ReadOnlyMemory<byte>> left, IEnumerable<ReadOnlyMemory<byte>> right, long afterRevision, long lastRevision)
     {
-        IEnumerable<BackupEntry> Versions(IEnumerable<ReadOnlyMemory<byte>> content) => Read(content)
+        IEnumerable<BackupEntry> ReadKeyVersions(IEnumerable<ReadOnlyMemory<byte>> content) => Read(content)
             .TakeWhile(entry => entry.Kind == BackupEntryKind.Version && entry.Revision <= lastRevision).Where(
                 entry => entry.Revision > afterRevision);
 
         try
         {
-            using IEnumerator<BackupEntry> rightVersions = Versions(right).GetEnumerator();
-            return Versions(left).Any(version => !rightVersions.MoveNext() || !AreSame(version, rightVersions.Current)) || rightVersions.MoveNext();
+            using IEnumerator<BackupEntry> rightVersions = ReadKeyVersions(right).GetEnumerator();
+            return ReadKeyVersions(left).Any(version => !rightVersions.MoveNext() || !AreSame(version, rightVersions.Current))
+                || rightVersions.MoveNext();
         }
         catch (Exception e) when (e is InvalidDataException or FileNotFoundException)
         {
@@ -49,8 +50,8 @@ internal static class ChangeFileParser
 
     // An empty value matches any value, because the store may have dropped a transient value between the two reads.
     private static bool AreSame(in BackupEntry left, in BackupEntry right) =>
-        (left.Revision, left.SubRevision, left.LeaseId, left.ToVersion()
-            .Version) == (right.Revision, right.SubRevision, right.LeaseId, right.ToVersion()
+        (left.Revision, left.SubRevision, left.LeaseId, left.ToStoredVersion()
+            .Version) == (right.Revision, right.SubRevision, right.LeaseId, right.ToStoredVersion()
             .Version)
         && left.Key.Span.SequenceEqual(right.Key.Span)
         && (left.Value.IsEmpty || right.Value.IsEmpty || left.Value.Span.SequenceEqual(right.Value.Span));

@@ -7,9 +7,9 @@ internal sealed class BackupCatalog(BackupReader reader)
 {
     private const int ComparedFilesMax = 3;
 
-    private readonly BackupListing _listing = new(reader.List());
+    private readonly BackupHistoryGraph _listing = new(reader.ListFileNames());
 
-    /// <inheritdoc cref="BackupListing.Histories"/>
+    /// <inheritdoc cref="BackupHistoryGraph.Histories"/>
     public IReadOnlyList<BackupHistory> Histories => _listing.Histories;
 
     public static RaftKvException RestoreError(string message, Exception? cause = null) =>
@@ -25,35 +25,36 @@ internal sealed class BackupCatalog(BackupReader reader)
     /// <exception cref="RaftKvException">There is no such state, or the request is ambiguous.</exception>
     public RestorePlan ChoosePlan(RestoreOptions options, DateTimeOffset now)
     {
-        BackupHistory[] lineage = [.. _listing.Lineage(SelectHistory(options.History))];
-        long newestRevision = _listing.NewestRevision(lineage[0]);
+        BackupHistory[] lineage = [.. _listing.SelfAndReplacedHistories(SelectHistory(options.History))];
+        long newestRevision = _listing.MaxRevisionOfRelatedHistories(lineage[0]);
         string? warning = null;
         foreach ((int index, BackupHistory history) in lineage.Index())
         {
             RestorePlan[] plans = [.. FindCandidateFiles(history, options, now).Select(lastChangeFile =>
                 new RestorePlan(history, lastChangeFile, options.Revision == 0 ? lastChangeFile.Revision : options.Revision, newestRevision)
                 {
-                    Predecessors = lineage[(index + 1)..], Successors = _listing.Successors(history), Warning = warning,
+                    ReplacedHistories = lineage[(index + 1)..], ReplacingHistories = _listing.HistoriesThatReplace(history),
+                    SkippedHistoryWarning = warning,
                 })];
             // Skip an unfinished history. The cluster never reported its writes as saved, so the previous history has the last good backup.
-            if (plans.Length > 0 && history.IsUnfinished && history != lineage[^1] && options is { Revision: 0, History: null or "" })
+            if (plans.Length > 0 && history.LacksFirstFullBackup && history != lineage[^1] && options is { Revision: 0, History: null or "" })
             {
                 warning ??= $"The newer history {BackupFileName.Describe(history.Id)} was skipped, because it has no complete full backup. "
                     + $"Its writes, up to revision {history.NewestChangeFile.Revision} of "
                     + $"{BackupFileName.Describe(history.NewestChangeFile.CapturedAt)}, are not restored.";
                 continue;
             }
-            if (plans.Length > 0 && history != lineage[0] && options.Revision > _listing.LastSharedRevision(history))
+            if (plans.Length > 0 && history != lineage[0] && options.Revision > _listing.LastRevisionBeforeFork(history))
             {
                 throw RestoreError(
                     $"Revision {options.Revision} exists only in the abandoned history {BackupFileName.Describe(history.Id)}, and the newer backup "
                     + $"history {BackupFileName.Describe(lineage[0].Id)} may reuse that number for a different write. To restore the revision, "
                     + "specify the abandoned history (--history, or Restore:History).");
             }
-            if (plans.FirstOrDefault(static plan => plan.FullBackups.Any()) is { } plan)
-                return RequireOneBranch(plan);
+            if (plans.FirstOrDefault(static plan => plan.CandidateFullBackups.Any()) is { } plan)
+                return RequireUnforkedHistory(plan);
             if (plans is [var brokenPlan, ..])
-                throw RestoreError($"{DescribeMissingFile(brokenPlan)} {brokenPlan.DescribeFallback([])}");
+                throw RestoreError($"{DescribeMissingFile(brokenPlan)} {brokenPlan.DescribeNewestStateWithout([])}");
         }
         string requestedPointText = options.Time is { } time ? $"state of {BackupFileName.Describe(time)} or before" : $"revision {options.Revision}";
         IEnumerable<string> rangeDescriptions = lineage.Reverse().SelectMany(RestorableRanges).TakeLast(10).Select(static range =>
@@ -65,11 +66,15 @@ internal sealed class BackupCatalog(BackupReader reader)
 
     /// <summary>Rebuilds the plan of a restore that an earlier leader began.</summary>
     /// <exception cref="RaftKvException">The target lacks files that the plan needs.</exception>
-    public RestorePlan ResumePlan(BackupFileName lastChangeFile, long revision, long newestRevision) =>
+    public RestorePlan RebuildInterruptedPlan(BackupFileName lastChangeFile, long revision, long newestRevision) =>
         _listing.GetHistory(lastChangeFile.HistoryId) is var history && history.Contains(lastChangeFile)
             && new RestorePlan(history, lastChangeFile, revision, newestRevision) is var plan
-            && plan.FullBackups.Any()
-            ? plan with { Predecessors = [.. _listing.Lineage(history).Skip(1)], Successors = _listing.Successors(history) }
+            && plan.CandidateFullBackups.Any()
+            ? plan with
+            {
+                ReplacedHistories = [.. _listing.SelfAndReplacedHistories(history).Skip(1)],
+                ReplacingHistories = _listing.HistoriesThatReplace(history),
+            }
             : throw RestoreError(
                 $"The restore of {lastChangeFile} cannot be resumed, because {reader} lacks that file or an earlier file of its backup chain.");
 
@@ -78,17 +83,17 @@ internal sealed class BackupCatalog(BackupReader reader)
     private static IEnumerable<BackupFileName> FindCandidateFiles(BackupHistory history, RestoreOptions options, DateTimeOffset now)
     {
         if (options.Time is { } time)
-            return PointInTimeSearch.FindFileAtTime(history.MainChain(), time, now) is { } savedFile ? [savedFile] : [];
+            return PointInTimeFileFinder.FindFileAtTime(history.MainBranchChangeFiles(), time, now) is { } savedFile ? [savedFile] : [];
         if (options.Revision == 0)
             return [history.NewestChangeFile];
         BackupFileName[] mainChainFiles =
-            [.. history.MainChain().Where(ContainsRevision).Reverse().OrderBy(file => file.Revision != options.Revision)];
+            [.. history.MainBranchChangeFiles().Where(ContainsRevision).Reverse().OrderBy(file => file.Revision != options.Revision)];
         return mainChainFiles.Union(history.ChangeFiles.Where(ContainsRevision));
 
         bool ContainsRevision(BackupFileName file) => file.FromRevision <= options.Revision && options.Revision <= file.Revision;
     }
 
-    private string DescribeMissingFile(RestorePlan plan) => plan.History.Ancestry(plan.LastChangeFile).Last() is var oldestFile
+    private string DescribeMissingFile(RestorePlan plan) => plan.History.SelfAndAncestors(plan.LastChangeFile).Last() is var oldestFile
         && oldestFile.ParentId == 0
         ? $"{reader} lacks the full backup *-{oldestFile.Id:x12}.full, which {oldestFile} follows; it may never have been completed."
         : $"{reader} lacks the file *-{oldestFile.FromRevision}-{oldestFile.ParentId:x12}-*.changes, which {oldestFile} follows.";
@@ -117,10 +122,10 @@ internal sealed class BackupCatalog(BackupReader reader)
 
     // A cluster whose data directories were replaced with a copy starts a new history. Earlier builds instead wrote a side branch with lower
     // revisions and later timestamps. Detect that branch, because it makes the restore ambiguous.
-    private RestorePlan RequireOneBranch(RestorePlan plan)
+    private RestorePlan RequireUnforkedHistory(RestorePlan plan)
     {
         BackupHistory history = plan.History;
-        BackupFileName[] mainChainFiles = [.. history.Ancestry(history.NewestChangeFile)];
+        BackupFileName[] mainChainFiles = [.. history.SelfAndAncestors(history.NewestChangeFile)];
         IEnumerable<(BackupFileName Own, BackupFileName Rival)> overlaps =
             from sideFile in history.ChangeFiles.Where(
                 file => file.CapturedAt > history.NewestChangeFile.CapturedAt && file.FromRevision < plan.Revision).Except(mainChainFiles)
@@ -129,7 +134,7 @@ internal sealed class BackupCatalog(BackupReader reader)
             select (mainFile, sideFile);
         foreach ((BackupFileName mainFile, BackupFileName sideFile) in overlaps.Take(ComparedFilesMax))
         {
-            if (ChangeFileParser.HaveConflict(
+            if (ChangeFileParser.HaveDifferentWrites(
                 reader.Read(mainFile), reader.Read(sideFile), Math.Max(mainFile.FromRevision, sideFile.FromRevision),
                 Math.Min(mainFile.Revision, sideFile.Revision)))
             {

@@ -19,7 +19,7 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
     private int _batchVersionCount;
 
     /// <summary>Describes facts that the files lack for the restored revision, or is null.</summary>
-    public string? Warning { get; private set; }
+    public string? MissingDataWarning { get; private set; }
 
     /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
     public void Apply(BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
@@ -34,7 +34,7 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
             if (entry.Kind == BackupEntryKind.Version && entry.Revision > _fullBackupRevision && entry.Revision <= targetRevision)
                 LoadVersion(entry);
             if (partialReplayer is null)
-                ApplyTableEntry(entry);
+                ApplyLeaseOrRecordEntry(entry);
             else
                 partialReplayer.ProcessEntry(_batch, entry);
             if ((_batchBytes += entry.Key.Length + entry.Value.Length + 64) > BatchBytesMax)
@@ -43,16 +43,16 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
         if (!hasEndEntry)
             throw new InvalidDataException("the change file is truncated");
         if (partialReplayer is not null)
-            Warning = partialReplayer.Complete(_batch) ?? Warning;
+            MissingDataWarning = partialReplayer.FinishAndGetWarning(_batch) ?? MissingDataWarning;
     }
 
     /// <summary>Makes the state durable.</summary>
     /// <param name="previousState">The old cluster's backup history and key ID.</param>
-    public void Complete(BackupState previousState)
+    public void FinishAndPersist(BackupState previousState)
     {
         if (targetRevision > _batch.Revision)
             _batch.SkipRevisions(targetRevision - _batch.Revision);
-        RestoredStateCleaner.SetHistory(_batch, previousState);
+        RestoredStateCleaner.RecordOriginBackupHistory(_batch, previousState);
         CommitBatch();
         _batch.Dispose();
         store.Checkpoint();
@@ -64,21 +64,21 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
     {
         if (version.Revision < _batch.Revision)
             throw new InvalidDataException($"its revisions are out of order: revision {version.Revision} follows revision {_batch.Revision}");
-        _batch.Load(version.ToVersion());
+        _batch.Load(version.ToStoredVersion());
         _batchVersionCount++;
     }
 
     // Journal entries are loaded as ordinary records here. The record table that follows them clears them.
-    private void ApplyTableEntry(in BackupEntry entry)
+    private void ApplyLeaseOrRecordEntry(in BackupEntry entry)
     {
         if (entry.Kind == BackupEntryKind.LeaseTableStart)
-            LeaseAndRecordTables.ClearTable(_batch, BlobNames.LeasePrefix);
+            LeaseAndRecordBackupCodec.ClearTable(_batch, BlobNames.LeasePrefix);
         else if (entry.Kind == BackupEntryKind.RecordTableStart)
-            LeaseAndRecordTables.ClearTable(_batch, BlobNames.Record([]));
+            LeaseAndRecordBackupCodec.ClearTable(_batch, BlobNames.Record([]));
         else if (entry.Kind == BackupEntryKind.Lease)
-            LeaseAndRecordTables.PutLease(_batch, entry.LeaseId, entry.TimeToLiveMillis, entry.RemainingMillis);
+            LeaseAndRecordBackupCodec.PutLease(_batch, entry.LeaseId, entry.TimeToLiveMillis, entry.LeaseRemainingMillis);
         else if (entry.Kind == BackupEntryKind.Record)
-            LeaseAndRecordTables.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
+            LeaseAndRecordBackupCodec.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
     }
 
     private void CommitBatch()

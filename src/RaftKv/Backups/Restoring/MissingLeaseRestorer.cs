@@ -9,14 +9,14 @@ namespace RaftKv.Backups;
 internal sealed class MissingLeaseRestorer
 {
     // The default time to live of a lock.
-    private const long LockLeaseMillis = 10_000;
-    private const int ListedIdsMax = 100;
+    private const long DefaultLockTtlMillis = 10_000;
+    private const int LeaseIdsInWarningMax = 100;
 
     private readonly SortedSet<long> _missingLeaseIds = [];
     private readonly HashSet<long> _contenderLeaseIds = [];
 
     /// <summary>Notes the lease of a key version that was just loaded.</summary>
-    public void RecordVersion(MvccWriteTransaction batch, in BackupEntry version)
+    public void TrackLeaseOfKeyVersion(MvccWriteTransaction batch, in BackupEntry version)
     {
         if (batch.GetBlob(BlobNames.Lease(version.LeaseId)) is not null)
             return;
@@ -26,16 +26,16 @@ internal sealed class MissingLeaseRestorer
     }
 
     /// <summary>Uses a time to live from a file without a journal. If an ID was granted several times, the longest time applies.</summary>
-    public void RecordLease(MvccWriteTransaction batch, long leaseId, long timeToLive)
+    public void RestoreLeaseWithLongestTtl(MvccWriteTransaction batch, long leaseId, long timeToLive)
     {
         if (batch.GetBlob(BlobNames.Lease(leaseId)) is { } blob
             ? LeaseRecord.Decode(blob).TimeToLiveMillis < timeToLive
             : _missingLeaseIds.Contains(leaseId))
-            LeaseAndRecordTables.PutLease(batch, leaseId, timeToLive);
+            LeaseAndRecordBackupCodec.PutLease(batch, leaseId, timeToLive);
     }
 
     /// <summary>Keeps the keys of the leases whose time to live is still unknown. Returns a warning if there are any.</summary>
-    public string? Complete(MvccWriteTransaction batch)
+    public string? ResolveLeasesWithUnknownTtl(MvccWriteTransaction batch)
     {
         List<long> nonExpiringLeaseIds = [];
         foreach (long leaseId in _missingLeaseIds.Where(leaseId => batch.GetBlob(BlobNames.Lease(leaseId)) is null))
@@ -44,8 +44,8 @@ internal sealed class MissingLeaseRestorer
                 continue;
             // A hold must expire, because its holder belongs to the old cluster and will never release it.
             bool isLockLease = IsLockOrClaimLease(batch, leaseId);
-            LeaseAndRecordTables.PutLease(
-                batch, leaseId, isLockLease ? LockLeaseMillis : (long)StoreRequestValidator.TimeToLiveMax.TotalMilliseconds);
+            LeaseAndRecordBackupCodec.PutLease(
+                batch, leaseId, isLockLease ? DefaultLockTtlMillis : (long)StoreRequestValidator.TimeToLiveMax.TotalMilliseconds);
             if (!isLockLease)
                 nonExpiringLeaseIds.Add(leaseId);
         }
@@ -53,8 +53,8 @@ internal sealed class MissingLeaseRestorer
             ? null
             : $"The backup lacks the time to live of {nonExpiringLeaseIds.Count} of the leases, so their keys were restored and will not expire. "
                 + "Put those keys again with a time to live, or revoke the leases. They have the maximum time to live, and these hexadecimal IDs: "
-                + $"{string.Join(", ", nonExpiringLeaseIds.Take(ListedIdsMax).Select(static leaseId => $"{leaseId:x}"))}"
-                + $"{(nonExpiringLeaseIds.Count > ListedIdsMax ? " and others" : "")}.";
+                + $"{string.Join(", ", nonExpiringLeaseIds.Take(LeaseIdsInWarningMax).Select(static leaseId => $"{leaseId:x}"))}"
+                + $"{(nonExpiringLeaseIds.Count > LeaseIdsInWarningMax ? " and others" : "")}.";
     }
 
     // In earlier releases, the claim of a queue item is an empty key, which inherits the lease of its consumer's key in the wait queue.

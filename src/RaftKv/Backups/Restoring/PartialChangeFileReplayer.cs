@@ -35,14 +35,14 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long target
                     _possiblyLostValues[Convert.ToHexString(entry.Key.Span)] = storedPair.ModRevision;
                 break;
             case BackupEntryKind.Version when entry.LeaseId != 0 && entry.Revision > exactRevision:
-                _leaseRestorer.RecordVersion(batch, entry);
+                _leaseRestorer.TrackLeaseOfKeyVersion(batch, entry);
                 break;
             case BackupEntryKind.LeaseTableStart when !_hasJournal && targetRevision > exactRevision:
                 // Without a journal, it is unknown which leases were renewed before the target revision, so renew them all.
-                LeaseAndRecordTables.RenewLeases(batch);
+                LeaseAndRecordBackupCodec.RenewLeases(batch);
                 break;
             case BackupEntryKind.Lease when !_hasJournal && targetRevision > exactRevision:
-                _leaseRestorer.RecordLease(batch, entry.LeaseId, entry.TimeToLiveMillis);
+                _leaseRestorer.RestoreLeaseWithLongestTtl(batch, entry.LeaseId, entry.TimeToLiveMillis);
                 break;
             case BackupEntryKind.RecordTableStart:
                 _isInRecordTable = true;
@@ -52,7 +52,7 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long target
                 break;
             case BackupEntryKind.Record:
                 _hasJournal = true;
-                if (JournalEntryCodec.Read(entry) is { } change && change.Revision <= targetRevision)
+                if (MetadataChangeCodec.Read(entry) is { } change && change.Revision <= targetRevision)
                     Apply(batch, change);
                 break;
             default:
@@ -62,7 +62,7 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long target
 
     /// <returns>A warning about facts that the file lacks, or null.</returns>
     /// <exception cref="RaftKvException">The file does not hold the exact state.</exception>
-    public string? Complete(MvccWriteTransaction batch)
+    public string? FinishAndGetWarning(MvccWriteTransaction batch)
     {
         if (_isInRecordTable && !_hasJournal && targetRevision > exactRevision && (_recordsDiffer || _matchingRecordCount != CountRecords(batch)))
             throw InexactStateError("users or other records changed, and the file does not say at which revision");
@@ -79,14 +79,15 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long target
             // The value is lost, so delete the key. For a cache, a missing entry is correct, but an empty value would be wrong.
             batch.DeleteRange(key);
         }
-        return _leaseRestorer.Complete(batch);
+        return _leaseRestorer.ResolveLeasesWithUnknownTtl(batch);
     }
 
     // RaftKv's own records are ignored, because they are derived from the keys or rewritten on demand.
     private static bool IsApplicationRecord(ReadOnlySpan<byte> record) => !record.StartsWith("raftkv/"u8) && !record.SequenceEqual("etcd/members"u8);
 
     private static int CountRecords(MvccWriteTransaction batch) =>
-        LeaseAndRecordTables.ListPages(LeaseAndRecordTables.ListerFor(batch), BlobNames.Record([]), LeaseAndRecordTables.RecordsPerPage)
+        LeaseAndRecordBackupCodec.ListPages(
+            LeaseAndRecordBackupCodec.ListerFor(batch), BlobNames.Record([]), LeaseAndRecordBackupCodec.RecordsPerPage)
             .Sum(static page => page.Count(static blob => IsApplicationRecord(BlobNames.ParseRecordName(blob.Name.Span))));
 
     private void CompareRecord(MvccWriteTransaction batch, in BackupEntry record)
@@ -106,14 +107,14 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long target
     private void Apply(MvccWriteTransaction batch, MetadataChange change)
     {
         if (change.Kind == MetadataChangeKind.RecordPut)
-            LeaseAndRecordTables.PutRecord(batch, change.Name, change.Value);
+            LeaseAndRecordBackupCodec.PutRecord(batch, change.RecordNameOrKey, change.Value);
         else if (change.Kind == MetadataChangeKind.RecordDeleted)
-            batch.DeleteBlob(BlobNames.Record(change.Name));
+            batch.DeleteBlob(BlobNames.Record(change.RecordNameOrKey));
         else if (change.Kind == MetadataChangeKind.LeaseGranted)
-            LeaseAndRecordTables.PutLease(batch, change.LeaseId, change.TimeToLiveMillis);
+            LeaseAndRecordBackupCodec.PutLease(batch, change.LeaseId, change.TimeToLiveMillis);
         else if (change.Kind == MetadataChangeKind.LeaseEnded)
             batch.DeleteBlob(BlobNames.Lease(change.LeaseId));
-        else if (Convert.ToHexString(change.Name) is var key && _possiblyLostValues.GetValueOrDefault(key) == change.Revision)
+        else if (Convert.ToHexString(change.RecordNameOrKey) is var key && _possiblyLostValues.GetValueOrDefault(key) == change.Revision)
             _possiblyLostValues.Remove(key);
     }
 

@@ -8,21 +8,22 @@ namespace RaftKv.Backups;
 internal sealed record RestorePlan(BackupHistory History, BackupFileName LastChangeFile, long Revision, long NewestRevision)
 {
     /// <summary>The histories that <see cref="History"/> replaces, newest first.</summary>
-    public IReadOnlyList<BackupHistory> Predecessors { get; init; } = [];
+    public IReadOnlyList<BackupHistory> ReplacedHistories { get; init; } = [];
 
     /// <summary>The histories that replace <see cref="History"/>, newest first.</summary>
-    public IReadOnlyList<BackupHistory> Successors { get; init; } = [];
+    public IReadOnlyList<BackupHistory> ReplacingHistories { get; init; } = [];
 
     /// <summary>Explains why a newer history was skipped, or is null.</summary>
-    public string? Warning { get; init; }
+    public string? SkippedHistoryWarning { get; init; }
 
     /// <summary>The full backups that the restore can start from, newest first. Each produces the same state.</summary>
-    public IEnumerable<BackupFileName> FullBackups => History.FullBackupsBefore(LastChangeFile).Where(fullBackup => fullBackup.Revision <= Revision);
+    public IEnumerable<BackupFileName> CandidateFullBackups =>
+        History.BaseFullBackupsFor(LastChangeFile).Where(fullBackup => fullBackup.Revision <= Revision);
 
     /// <summary>Describes the newest state that can be restored without the given files, for an error message.</summary>
-    public string DescribeFallback(IReadOnlyCollection<BackupFileName> unusableFiles)
+    public string DescribeNewestStateWithout(IReadOnlyCollection<BackupFileName> unusableFiles)
     {
-        if (Predecessors.Prepend(History.Without(unusableFiles)).Select(LastRestorableFile)
+        if (ReplacedHistories.Prepend(History.Without(unusableFiles)).Select(LastRestorableFile)
             .FirstOrDefault(static file => file is not null) is not { } fallbackFile)
             return "No earlier state can be restored.";
         string hint = fallbackFile.HistoryId == History.Id

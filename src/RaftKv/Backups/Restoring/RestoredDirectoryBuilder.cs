@@ -44,7 +44,7 @@ internal static class RestoredDirectoryBuilder
     /// <param name="store">The restored store.</param>
     /// <param name="options">The options that the member will be opened with.</param>
     /// <param name="skippedRevisions">The amount to add to the revision. 0 keeps the revision and the history.</param>
-    public static MvccStore Complete(MvccStore store, KeyValueStoreOptions options, long skippedRevisions)
+    public static MvccStore FinalizeRestoredStore(MvccStore store, KeyValueStoreOptions options, long skippedRevisions)
     {
         try
         {
@@ -57,7 +57,7 @@ internal static class RestoredDirectoryBuilder
                     batch.Compact(batch.Revision);
                 }
                 if (options.Members.Count <= 1 && (skippedRevisions > 0 || options.Peers is not null || options.PeerSource is not null))
-                    LeaseAndRecordTables.PutRecord(batch, KeyRange.ToUtf8(HistoryLimitPolicy.RestoredRecordName), []);
+                    LeaseAndRecordBackupCodec.PutRecord(batch, KeyRange.ToUtf8(HistoryLimitPolicy.RestoredRecordName), []);
                 batch.Commit(store.Applied);
             }
             store.Checkpoint();
@@ -76,11 +76,11 @@ internal static class RestoredDirectoryBuilder
     {
         try
         {
-            string[] folders = [DataDirectoryNames.Store, DataDirectoryNames.Log];
+            string[] folders = [DataDirectoryNames.StoreFolder, DataDirectoryNames.LogFolder];
             foreach (string folder in folders.Select(name => Path.Combine(root.FullName, name)).Where(Directory.Exists))
                 RetryingFileOperations.DeleteDirectory(folder);
             RetryingFileOperations.Delete(Path.Combine(root.FullName, DataDirectoryNames.IncompleteRestoreMarker));
-            RetryingFileOperations.Delete(Path.Combine(root.FullName, DataDirectoryNames.Lock));
+            RetryingFileOperations.Delete(Path.Combine(root.FullName, DataDirectoryNames.LockFile));
             foreach (DirectoryInfo folder in newFolders.TakeWhile(static folder => !Directory.EnumerateFileSystemEntries(folder.FullName).Any()))
                 folder.Delete();
         }

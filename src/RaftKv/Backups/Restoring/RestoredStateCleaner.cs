@@ -12,17 +12,17 @@ internal static class RestoredStateCleaner
     /// <remarks>The result must depend only on the store, because each member of the new cluster may run this step on its own copy.</remarks>
     public static void RemoveOldClusterState(MvccWriteTransaction batch)
     {
-        LeaseAndRecordTables.ClearTable(batch, BlobNames.SessionPrefix);
-        LeaseAndRecordTables.ClearTable(batch, BlobNames.AlarmPrefix);
-        LeaseAndRecordTables.ClearTable(batch, BlobNames.NextEndedLeaseSlot);
+        LeaseAndRecordBackupCodec.ClearTable(batch, BlobNames.SessionPrefix);
+        LeaseAndRecordBackupCodec.ClearTable(batch, BlobNames.AlarmPrefix);
+        LeaseAndRecordBackupCodec.ClearTable(batch, BlobNames.NextEndedLeaseSlot);
         ClusterClockRecord.ForgetWallClocks(batch);
         batch.DeleteBlob(BlobNames.Record(KeyRange.ToUtf8(MemberRecordName)));
         if (batch.GetBlob(BackupState.BlobName.Span) is { } state)
-            SetHistory(batch, BackupState.Decode(state));
+            RecordOriginBackupHistory(batch, BackupState.Decode(state));
     }
 
     /// <summary>Records the old cluster's backup history, from which the new cluster derives its own, and the ID of its encryption key.</summary>
-    public static void SetHistory(MvccWriteTransaction batch, BackupState previousState) => LeaseAndRecordTables.PutRecord(
+    public static void RecordOriginBackupHistory(MvccWriteTransaction batch, BackupState previousState) => LeaseAndRecordBackupCodec.PutRecord(
         batch, KeyRange.ToUtf8(BackupState.RecordName),
-        new BackupState { HistoryId = previousState.HistoryId, KeyId = previousState.KeyId }.Encode().Span);
+        new BackupState { HistoryId = previousState.HistoryId, EncryptionKeyId = previousState.EncryptionKeyId }.Encode().Span);
 }

@@ -32,10 +32,10 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
                 ApplyChangeFile(replayer, file, WithProgress(
                     content, size => $"has applied {fileIndex} of {changeFiles.Count} change files, and has read {size} of {file}"));
             }
-            replayer.Complete(new BackupState { HistoryId = plan.History.Id, KeyId = reader.LastKeyId });
+            replayer.FinishAndPersist(new BackupState { HistoryId = plan.History.Id, EncryptionKeyId = reader.LastFileEncryptionKeyId });
             Warning = UndoneErasureDetector.BuildWarning(reader, plan) is { } erasureWarning
-                ? $"{replayer.Warning} {erasureWarning}".TrimStart()
-                : replayer.Warning;
+                ? $"{replayer.MissingDataWarning} {erasureWarning}".TrimStart()
+                : replayer.MissingDataWarning;
             if (Warning is not null)
                 reader.Reporter?.Warn(Warning);
             reportProgress?.Invoke(changeFiles.Count + 1, changeFiles.Count + 1);
@@ -68,7 +68,7 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     {
         List<BackupFileName> unusableFiles = [];
         Exception? firstError = null;
-        foreach (BackupFileName fullBackup in plan.FullBackups)
+        foreach (BackupFileName fullBackup in plan.CandidateFullBackups)
         {
             try
             {
@@ -97,7 +97,7 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
         using StoreImporter importer = new(directory);
         foreach (ReadOnlyMemory<byte> piece in WithProgress(reader.Read(fullBackup), size => $"has read {size} of the full backup {fullBackup}"))
             importer.Write(piece.Span);
-        importer.Verify().Complete();
+        importer.FlushAndVerify().Complete();
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> WithProgress(IEnumerable<ReadOnlyMemory<byte>> content, Func<string, string> describe)
@@ -112,5 +112,5 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     }
 
     private RaftKvException UnusableFileError(List<BackupFileName> files, Exception cause) => BackupCatalog.RestoreError(
-        $"{files[0]} in {reader} cannot be restored: {cause.Message.TrimEnd('.')}. {plan.DescribeFallback(files)}", cause);
+        $"{files[0]} in {reader} cannot be restored: {cause.Message.TrimEnd('.')}. {plan.DescribeNewestStateWithout(files)}", cause);
 }

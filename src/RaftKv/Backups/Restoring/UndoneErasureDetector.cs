@@ -9,13 +9,13 @@ internal static class UndoneErasureDetector
     public static string? BuildWarning(BackupReader reader, RestorePlan plan)
     {
         string? unreadableWarning = null;
-        foreach (BackupHistory history in plan.Successors.Append(plan.History))
+        foreach (BackupHistory history in plan.ReplacingHistories.Append(plan.History))
         {
             foreach (BackupFileName fullBackup in history.FullBackups.Where(fullBackup => fullBackup.Revision > plan.Revision).Reverse())
             {
                 try
                 {
-                    if (DumpHeader.Find(reader.Read(fullBackup))?.MetaFields[MvccMetaField.ErasedRevision] is not { } erasedRevision
+                    if (DumpHeader.TryReadFromExport(reader.Read(fullBackup))?.MetaFields[MvccMetaFieldIndex.ErasedRevision] is not { } erasedRevision
                         || erasedRevision <= plan.Revision)
                         break;
                     return $"Revision {plan.Revision} is from before the erasure at revision {erasedRevision}, so the restored store may contain "

@@ -7,7 +7,7 @@ namespace RaftKv.Backups;
 internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob> createJob, TimeProvider timeProvider)
 {
     // About 2 GiB a day with the default interval.
-    private const double BytesPerInterval = 256 * 1024;
+    private const double ReadBytesPerBackupInterval = 256 * 1024;
 
     // A file is unusable if it fails this often in a row, although the target could be listed before each retry.
     private const int AttemptsMax = 5;
@@ -33,7 +33,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     /// Queues the files to check, unless files from the previous call remain. The next job always opens the full backup, because lifecycle rules
     /// archive the oldest and largest files first.
     /// </summary>
-    public void Enqueue(BackupFileName fullBackup, IEnumerable<BackupFileName> changeFiles)
+    public void EnqueueFilesIfQueueEmpty(BackupFileName fullBackup, IEnumerable<BackupFileName> changeFiles)
     {
         _fullBackup = fullBackup;
         if (_uncheckedFiles.Count > 0)
@@ -50,13 +50,13 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     }
 
     /// <summary>Returns the defect that the finished job found, or null. Each result is returned only once.</summary>
-    public (BackupFileName File, string Defect)? TakeResult()
+    public (BackupFileName File, string Defect)? TakeFoundDefect()
     {
         if (!IsIdle || _job is null)
             return null;
         _job = null;
         if (_bytesRead > 0)
-            _cooldown = (timeProvider.GetTimestamp(), _bytesRead / BytesPerInterval);
+            _cooldown = (timeProvider.GetTimestamp(), _bytesRead / ReadBytesPerBackupInterval);
         int attemptCount = 1 + (_fileToRetry?.Attempts ?? 0);
         _fileToRetry = null;
         if (!_isResultWanted || _failedCheck is not var (file, cause))
@@ -68,7 +68,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     }
 
     /// <summary>Starts a job for a file that has failed, or else for the next files that the budget allows.</summary>
-    public void Start(int fileCount)
+    public void StartCheckJob(int fileCount)
     {
         if (_job is not null)
             return;
@@ -91,11 +91,11 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     {
         foreach (BackupFileName name in files)
         {
-            job.ReportProgress();
+            job.RecordProgressAndThrottle();
             try
             {
                 // Skip a missing file. The next audit detects it.
-                using Stream? file = await job.OpenAsync(name).InPlace();
+                using Stream? file = await job.TryOpenFileAsync(name).InPlace();
                 if (file is null || name == openOnlyFile)
                     continue;
                 if (!file.CanSeek)

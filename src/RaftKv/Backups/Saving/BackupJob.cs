@@ -16,7 +16,7 @@ internal sealed class BackupJob
     private readonly Lock _lock = new();
     private readonly StoreReader _reader;
     private readonly IBackupTarget _target;
-    private readonly BackupKeyRing _keys;
+    private readonly BackupKeyRing _encryptionKeys;
     private readonly BlockingJobRunner _jobRunner;
     private readonly WorkThrottle _throttle;
     private readonly long _startTimestamp;
@@ -24,7 +24,7 @@ internal sealed class BackupJob
 
     public BackupJob(IBackupTarget target, BackupKeyRing keys, StoreReader reader, BlockingJobRunner jobRunner)
     {
-        (_target, _keys, _reader, _jobRunner, _startTimestamp) = (target, keys, reader, jobRunner, jobRunner.Clock.GetTimestamp());
+        (_target, _encryptionKeys, _reader, _jobRunner, _startTimestamp) = (target, keys, reader, jobRunner, jobRunner.Clock.GetTimestamp());
         _throttle = new WorkThrottle(jobRunner.Clock, length => jobRunner.Sleep(length, _cancellation.Token), jobRunner.Scheduler.ProcessorCount);
     }
 
@@ -32,7 +32,7 @@ internal sealed class BackupJob
     public Task? Completion { get; private set; }
 
     /// <summary>How long the work took.</summary>
-    public TimeSpan Duration { get; private set; }
+    public TimeSpan FinalDuration { get; private set; }
 
     public bool IsCancelled => _cancellation.IsCancellationRequested;
 
@@ -45,7 +45,7 @@ internal sealed class BackupJob
     /// <param name="expectedBytes">The approximate length of the file that the work writes, or 0 if it is unknown.</param>
     public void Start(Func<Task> work, long expectedBytes = 0) => Completion = _jobRunner.Run(async () =>
     {
-        BackupTransferContext.Current = new BackupTransferContext(_throttle.RecordProgress, expectedBytes);
+        BackupProgressContext.Current = new BackupProgressContext(_throttle.RecordProgress, expectedBytes);
         try
         {
             await work().InPlace();
@@ -53,13 +53,13 @@ internal sealed class BackupJob
         finally
         {
             CloseView();
-            Duration = Elapsed;
+            FinalDuration = Elapsed;
         }
     });
 
     /// <summary>Opens a view of the store. The view's pages are not reused until <see cref="CloseView"/> is called.</summary>
     public T OpenView<T>(Func<MvccStore, T> open)
-        where T : IDisposable => _reader.WithStore(store =>
+        where T : IDisposable => _reader.WithPinnedStore(store =>
     {
         lock (_lock)
         {
@@ -72,7 +72,7 @@ internal sealed class BackupJob
     });
 
     /// <summary>Reads from the held view. Throws if the view was released, or if the store was replaced since the view was opened.</summary>
-    public T Read<T>(Func<T> read) => _reader.WithStore(store =>
+    public T ReadFromOpenView<T>(Func<T> read) => _reader.WithPinnedStore(store =>
     {
         lock (_lock)
         {
@@ -102,7 +102,7 @@ internal sealed class BackupJob
     }
 
     /// <summary>Records progress, and pauses if the throttle requires it.</summary>
-    public void ReportProgress()
+    public void RecordProgressAndThrottle()
     {
         _throttle.ThrottleAfterStep();
         _cancellation.Token.ThrowIfCancellationRequested();
@@ -125,7 +125,7 @@ internal sealed class BackupJob
     }
 
     /// <summary>Opens a file, or returns null if it does not exist.</summary>
-    public async Task<Stream?> OpenAsync(string name)
+    public async Task<Stream?> TryOpenFileAsync(string name)
     {
         try
         {
@@ -142,7 +142,7 @@ internal sealed class BackupJob
     {
         try
         {
-            using Stream? file = await OpenAsync(name).InPlace();
+            using Stream? file = await TryOpenFileAsync(name).InPlace();
             return file is not null;
         }
         catch (Exception) when (!IsCancelled)
@@ -155,9 +155,9 @@ internal sealed class BackupJob
     /// <param name="name">The file's name.</param>
     /// <param name="content">The file's content.</param>
     /// <param name="findDefect">Checks the source data before the view is released. Returns a description of the defect, or null.</param>
-    public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
+    public async Task WriteAndVerifyFileAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
     {
-        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFileCodec.Write(name, WithThrottling(content), _keys).GetEnumerator())
+        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFileCodec.Encode(name, WithThrottling(content), _encryptionKeys).GetEnumerator())
         using (ChunkEnumeratorStream stream = new(frames))
             await _jobRunner.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
         string? defect = findDefect?.Invoke();
@@ -166,10 +166,10 @@ internal sealed class BackupJob
             throw new IOException($"{name} was rejected, because {defect}. {await TryDeleteAsync(name).InPlace()}".TrimEnd());
         try
         {
-            using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException(
+            using Stream file = await TryOpenFileAsync(name).InPlace() ?? throw new IOException(
                 $"{name} was written to {_target}, but could not be found there afterward.");
-            foreach (ReadOnlyMemory<byte> _ in BackupFileCodec.Read(name, file, _keys))
-                ReportProgress();
+            foreach (ReadOnlyMemory<byte> _ in BackupFileCodec.DecodeAndVerify(name, file, _encryptionKeys))
+                RecordProgressAndThrottle();
         }
         catch (InvalidDataException damage)
         {
@@ -179,11 +179,12 @@ internal sealed class BackupJob
     }
 
     /// <summary>Returns the verified content of an open file, at the pace of the job.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream stream) => WithThrottling(BackupFileCodec.Read(name, stream, _keys));
+    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream stream) =>
+        WithThrottling(BackupFileCodec.DecodeAndVerify(name, stream, _encryptionKeys));
 
     private IEnumerable<ReadOnlyMemory<byte>> WithThrottling(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
     {
-        ReportProgress();
+        RecordProgressAndThrottle();
         return piece;
     });
 }

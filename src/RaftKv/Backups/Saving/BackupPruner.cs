@@ -3,8 +3,8 @@ using RaftKv.Raft;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Deletes the files that <see cref="BackupRetention"/> no longer needs, concurrently with the backup rounds. If the target refuses a deletion, the
-/// pruner continues with the older files, because a bucket's retention lock expires for those first. A refused deletion never fails a backup.
+/// Deletes the files that <see cref="BackupRetentionPolicy"/> no longer needs, concurrently with the backup rounds. If the target refuses a deletion,
+/// the pruner continues with the older files, because a bucket's retention lock expires for those first. A refused deletion never fails a backup.
 /// </summary>
 internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> createJob, TimeProvider timeProvider, NodeId self)
 {
@@ -32,13 +32,13 @@ internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> crea
     /// <summary>Starts a pass if one was requested, or if a failed one is due again.</summary>
     /// <param name="history">The cluster's files, as just listed.</param>
     /// <param name="state">The recorded backup state.</param>
-    public void Start(BackupHistory history, BackupState state)
+    public void StartPruningIfDue(BackupHistory history, BackupState state)
     {
         if (state.LastFullBackup is null || !IsIdle
             || !(_isPruningRequested || (_failure is not null && timeProvider.GetElapsedTime(_backoff.Since) >= _backoff.Time)))
             return;
         _isPruningRequested = false;
-        BackupFileName[] files = [.. BackupRetention.FindOutdatedFiles(history, state, settings.FullBackupsToKeep)];
+        BackupFileName[] files = [.. BackupRetentionPolicy.FindOutdatedFiles(history, state, settings.FullBackupsToKeep)];
         if (files.Length == 0 && _failure is null)
             return;
         BackupJob job = createJob();
@@ -61,7 +61,7 @@ internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> crea
             string? failure = await job.TryDeleteAsync(file).InPlace();
             RecordFailure(failure);
             hasFailed |= failure is not null;
-            job.ReportProgress();
+            job.RecordProgressAndThrottle();
         }
         // Double the pause, up to the interval of full backups. A retention lock can last for months, and each pass tries every locked file.
         TimeSpan pause = 2 * (_backoff.Time + job.Elapsed + settings.Interval);

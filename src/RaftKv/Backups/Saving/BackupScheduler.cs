@@ -19,7 +19,7 @@ internal sealed class BackupScheduler : IDisposable
     private static readonly TimeSpan TickIntervalMax = TimeSpan.FromMilliseconds(250);
 
     // A new cluster accepts writes shortly before it activates the format that backups need. The final backup waits this long for the format.
-    private static readonly TimeSpan FormatWaitMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FormatActivationWaitMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan FormatPollInterval = TimeSpan.FromMilliseconds(20);
 
     // How long Dispose waits for the job threads to close their files. A thread that hangs in the target is abandoned.
@@ -34,8 +34,8 @@ internal sealed class BackupScheduler : IDisposable
     private readonly BackupSettings _settings;
     private readonly BlockingJobRunner _jobRunner;
     private readonly Func<BackupWriter> _createWriter;
-    private readonly BackupKeyMonitor _keyMonitor;
-    private readonly MissingFolderPolicy _missingFolder;
+    private readonly BackupKeyMismatchMonitor _keyMonitor;
+    private readonly MissingBackupFolderPolicy _missingFolderPolicy;
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
     private BackupWriter? _writer;
@@ -52,12 +52,12 @@ internal sealed class BackupScheduler : IDisposable
 
     public BackupScheduler(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
-        (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.Timestamp));
+        (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.MonotonicTimestamp));
         settings.WarnIfInsideDataDirectory();
         _jobRunner = new BlockingJobRunner(node.Time);
-        _keyMonitor = new BackupKeyMonitor(node, settings, _jobRunner, ReadState);
-        _missingFolder = new MissingFolderPolicy(settings, node.Time);
-        _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _jobRunner, _missingFolder);
+        _keyMonitor = new BackupKeyMismatchMonitor(node, settings, _jobRunner, ReadState);
+        _missingFolderPolicy = new MissingBackupFolderPolicy(settings, node.Time);
+        _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _jobRunner, _missingFolderPolicy);
         TimeSpan period = settings.Interval / 2 < TickIntervalMax ? settings.Interval / 2 : TickIntervalMax;
         _timer = node.Time.CreateTimer(static self => ((BackupScheduler)self!).OnTimer(), this, period, period);
     }
@@ -71,14 +71,14 @@ internal sealed class BackupScheduler : IDisposable
             bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
             return new BackupStatus
             {
-                LastGood = state.LastGoodTime,
-                Revision = state.LastGoodRevision,
+                LastGood = state.LastSuccessTime,
+                Revision = state.LastSuccessRevision,
                 Age = age,
                 IsOverdue = isOverdue,
                 Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
                     ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
                     : state.Failure
-                        ?? _keyMonitor.FindMismatch(state) ?? (state is { LastFullBackup: null, LastGoodTime: not null } ? GapMessage : null),
+                        ?? _keyMonitor.FindMismatch(state) ?? (state is { LastFullBackup: null, LastSuccessTime: not null } ? GapMessage : null),
                 FailedAt = state.FailedAt,
                 PruningFailure = Volatile.Read(ref _writer)?.Pruner.Failure,
             };
@@ -89,7 +89,7 @@ internal sealed class BackupScheduler : IDisposable
     public TimeSpan Timeout => _settings.Timeout;
 
     /// <summary>Makes a round due now, if this member is the leader.</summary>
-    public void RequestRound()
+    public void RequestImmediateBackup()
     {
         lock (_lock)
             _isRoundRequested = true;
@@ -100,8 +100,9 @@ internal sealed class BackupScheduler : IDisposable
     {
         bool isErasureSaved = erasureRevision > 0 && state.ErasedRevision >= erasureRevision;
         // The retention drops the older files once it has Keep newer scheduled backups.
-        long backupsUntilPruned = _settings.FullBackupsToKeep - (state.Generation - state.LastGenerationBeforeErasure);
-        double prunedAtTicks = _settings.Now.UtcTicks + ((double)backupsUntilPruned * _settings.FullBackupInterval.Ticks) - state.FullBackupAge.Ticks;
+        long backupsUntilPruned = _settings.FullBackupsToKeep - (state.FullBackupGeneration - state.LastGenerationBeforeErasure);
+        double prunedAtTicks = _settings.WallClockNow.UtcTicks
+            + ((double)backupsUntilPruned * _settings.FullBackupInterval.Ticks) - state.LeaderTimeSinceFullBackup.Ticks;
         DateTimeOffset prunedAt = new((long)Math.Clamp(prunedAtTicks, 0, DateTimeOffset.MaxValue.UtcTicks - TimeSpan.TicksPerDay), TimeSpan.Zero);
         return new BackupErasure { IsSaved = isErasureSaved, Failure = state.Failure, OlderPrunedAt = isErasureSaved ? prunedAt : null };
     }
@@ -132,7 +133,7 @@ internal sealed class BackupScheduler : IDisposable
     public async Task SaveFinalBackupAsync(TimeSpan timeout)
     {
         long startTimestamp = _node.Time.GetTimestamp();
-        TimeSpan formatWait = FormatWaitMax < timeout / 2 ? FormatWaitMax : timeout / 2;
+        TimeSpan formatWait = FormatActivationWaitMax < timeout / 2 ? FormatActivationWaitMax : timeout / 2;
         while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } currentStatus && !IsBackupLeader(currentStatus)
             && _node.Time.GetElapsedTime(startTimestamp) < formatWait)
             await Task.Delay(FormatPollInterval, _node.Time).InPlace();
@@ -166,7 +167,7 @@ internal sealed class BackupScheduler : IDisposable
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
         // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.
-        long savedRevision = Math.Max(Math.Max(1, _state.LastGoodRevision), _writer?.SavedRevision ?? 0);
+        long savedRevision = Math.Max(Math.Max(1, _state.LastSuccessRevision), _writer?.NewestRestorableRevision ?? 0);
         if (_wasLastLeader && _machine.Signal.Revision is var revision && revision > savedRevision)
             BackupLog.LastUnsaved(_settings.Logger, status.NodeId, savedRevision + 1, revision);
     }
@@ -188,7 +189,7 @@ internal sealed class BackupScheduler : IDisposable
     }
 
     private static bool IsBackupLeader(RaftNodeStatus status) =>
-        status is { LeadingTerm: not null, Raft.Configuration.Identity: not 0, ActiveFormat.Machine: >= MachineFormat.Second };
+        status is { TermIfLeader: not null, Raft.Configuration.Identity: not 0, ActiveFormat.Machine: >= MachineFormat.Second };
 
     private static void Cancel(IEnumerable<BackupJob> jobs)
     {
@@ -202,11 +203,11 @@ internal sealed class BackupScheduler : IDisposable
     {
         lock (_lock)
         {
-            long now = _settings.Timestamp;
-            if (_lastObservedSuccess.LastGood != state.LastGoodTime)
-                _lastObservedSuccess = (state.LastGoodTime, now);
+            long now = _settings.MonotonicTimestamp;
+            if (_lastObservedSuccess.LastGood != state.LastSuccessTime)
+                _lastObservedSuccess = (state.LastSuccessTime, now);
             TimeSpan measuredAge = _settings.ElapsedBetween(_lastObservedSuccess.SeenAt, now);
-            return _settings.Now - state.LastGoodTime is { } timestampAge && timestampAge > measuredAge ? timestampAge : measuredAge;
+            return _settings.WallClockNow - state.LastSuccessTime is { } timestampAge && timestampAge > measuredAge ? timestampAge : measuredAge;
         }
     }
 
@@ -264,14 +265,16 @@ internal sealed class BackupScheduler : IDisposable
     }
 
     private bool IsRoundDue(BackupWriter writer) =>
-        _roundJob is not { } lastRoundJob || lastRoundJob.Elapsed >= _settings.Interval || _missingFolder.IsRetryDue(_state, lastRoundJob.Elapsed)
+        _roundJob is not { } lastRoundJob || lastRoundJob.Elapsed >= _settings.Interval
+            || _missingFolderPolicy.IsRetryDue(_state, lastRoundJob.Elapsed)
             || (writer.FullBackupJob is { Completion.IsCompleted: true } && _state.Failure is null);
 
     // A deletion that hangs is reported by the pruner, and does not fail the backup.
     private bool HasStalled(BackupWriter writer) => Array.Exists(
         JobsOf(writer), job => job != writer.Pruner.Job && job.Completion is { IsCompleted: false } && job.TimeSinceProgress > _settings.Timeout);
 
-    private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_roundJob, _finalRoundJob]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
+    private BackupJob[] JobsOf(BackupWriter? writer) =>
+        [.. ((BackupJob?[])[_roundJob, _finalRoundJob]).OfType<BackupJob>(), .. writer?.BackgroundJobs ?? []];
 
     // Cancels the writer's jobs, and completes when their threads have exited. Cancellation runs the target's callbacks, so it gets its own thread.
     private Task CancelJobs(BackupWriter? writer, string? failure)
@@ -284,8 +287,8 @@ internal sealed class BackupScheduler : IDisposable
                 await RecordFailureAsync(writer, failure).InPlace();
             await WaitForJobsAsync(jobs).InPlace();
             // A round may have started a job meanwhile.
-            Cancel(writer.Jobs);
-            await WaitForJobsAsync(writer.Jobs).InPlace();
+            Cancel(writer.BackgroundJobs);
+            await WaitForJobsAsync(writer.BackgroundJobs).InPlace();
         });
     }
 
@@ -304,13 +307,13 @@ internal sealed class BackupScheduler : IDisposable
         await _jobRunner.Wait(previousRoundTask ?? Task.CompletedTask);
         await RunRoundAsync(writer, job, isFinalRound: true).InPlace();
         // Changes can only be restored on top of a full backup, so wait for it. Try twice, because a compaction may leave a new gap while it runs.
-        for (int attempt = 0; attempt < 2 && writer.FullBackupJob is { } fullBackupJob && !job.IsCancelled && !IsSaved(); attempt++)
+        for (int attempt = 0; attempt < 2 && writer.FullBackupJob is { } fullBackupJob && !job.IsCancelled && !IsCompactedHistorySaved(); attempt++)
         {
             await WaitForJobsAsync([fullBackupJob]).InPlace();
             await RunRoundAsync(writer, job, isFinalRound: true).InPlace();
         }
 
-        bool IsSaved() =>
+        bool IsCompactedHistorySaved() =>
             _state is { LastFullBackup: not null, LastChangeFile: { } lastChangeFile } && lastChangeFile.Revision >= _machine.Store.CompactedRevision;
     }
 
@@ -321,7 +324,7 @@ internal sealed class BackupScheduler : IDisposable
         try
         {
             _state = await writer.RunRoundAsync(job, isFinalRound).InPlace();
-            isDamaged = writer.HasFoundDamage;
+            isDamaged = writer.HasFoundStoreDamage;
         }
         catch (Exception e)
         {

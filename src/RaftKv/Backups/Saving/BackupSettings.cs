@@ -9,7 +9,7 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
 {
     public IBackupTarget Target { get; } = BackupReader.ResolveTarget(options.Folder, options.Target);
 
-    public BackupKeyRing Keys { get; } = storeOptions.ReadBackupKeys();
+    public BackupKeyRing EncryptionKeys { get; } = storeOptions.ReadBackupKeys();
 
     public TimeSpan Interval { get; } = options.Interval;
 
@@ -21,13 +21,13 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
 
     public string ClusterId { get; } = storeOptions.ClusterId;
 
-    public ILogger Logger { get; } = StoreLog.CreateLogger(storeOptions);
+    public ILogger Logger { get; } = StoreLogMessages.CreateLogger(storeOptions);
 
     /// <summary>The wall-clock time, truncated to milliseconds as in file names.</summary>
-    public DateTimeOffset Now => DateTimeOffset.FromUnixTimeMilliseconds(storeOptions.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
+    public DateTimeOffset WallClockNow => DateTimeOffset.FromUnixTimeMilliseconds(storeOptions.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
 
     /// <summary>A reading of the monotonic clock.</summary>
-    public long Timestamp => storeOptions.TimeProvider.GetTimestamp();
+    public long MonotonicTimestamp => storeOptions.TimeProvider.GetTimestamp();
 
     /// <summary>
     /// Warns if the backup folder is inside the data directory. This is not an error: earlier releases accepted it, and such a backup still protects
@@ -35,7 +35,8 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
     /// </summary>
     public void WarnIfInsideDataDirectory()
     {
-        if (BucketUrl.PathOrNull(options.Folder) is { } folder && options.Target is null && !string.IsNullOrWhiteSpace(storeOptions.DataDirectory)
+        if (BucketUrlResolver.PathOrNull(options.Folder) is { } folder && options.Target is null
+            && !string.IsNullOrWhiteSpace(storeOptions.DataDirectory)
             && LocalPathValidator.IsInside(folder, storeOptions.DataDirectory))
         {
             BackupLog.InsideDataDirectory(Logger, folder, storeOptions.DataDirectory);

@@ -38,9 +38,9 @@ internal sealed class BackupStateRepository(
             ulong originHistoryId = hasSameClusterId ? state.HistoryId : 0;
             state = new BackupState
             {
-                Version = state.Version, HistoryId = (lineageId << 32) | clusterHash, OriginHistoryId = originHistoryId,
-                SharedRevision = compactedRevision,
-                KeyId = state.KeyId,
+                RecordVersion = state.RecordVersion, HistoryId = (lineageId << 32) | clusterHash, ReplacedHistoryId = originHistoryId,
+                LastRevisionBeforeFork = compactedRevision,
+                EncryptionKeyId = state.EncryptionKeyId,
             };
         }
         else if (hasSameClusterId)
@@ -56,20 +56,20 @@ internal sealed class BackupStateRepository(
     /// </summary>
     public Task<BackupState> ForkHistoryAsync(BackupState state, long sharedRevision) => WriteAsync(new BackupState
     {
-        Version = state.Version,
+        RecordVersion = state.RecordVersion,
         HistoryId = ((ulong)node.DrawNumber() << 32) | (uint)state.HistoryId,
-        OriginHistoryId = state.HistoryId,
-        SharedRevision = sharedRevision,
-        KeyId = state.KeyId,
+        ReplacedHistoryId = state.HistoryId,
+        LastRevisionBeforeFork = sharedRevision,
+        EncryptionKeyId = state.EncryptionKeyId,
     });
 
     /// <exception cref="RaftKvException">Another leader has taken over, or the cluster cannot commit.</exception>
     public async Task<BackupState> WriteAsync(BackupState state, params RecordChange[] extraChanges)
     {
         RequireLeadership();
-        RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.Version };
+        RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.RecordVersion };
         return await threads.Wait(records.ChangeAsync([change, .. extraChanges])) is { } version
-            ? state with { Version = version }
+            ? state with { RecordVersion = version }
             : throw NotLeaderError();
     }
 

@@ -17,12 +17,12 @@ internal sealed class ChangeFileEncoder
     public ChangeFileEncoder(BackupJob job)
     {
         (_job, _view) = (job, job.OpenView(store => (_store = store).BeginRead()));
-        _clusterTime = job.Read(() => ClusterClockRecord.Read(_view)) is var clockRecord && clockRecord != ClusterClockRecord.None
+        _clusterTime = job.ReadFromOpenView(() => ClusterClockRecord.Read(_view)) is var clockRecord && clockRecord != ClusterClockRecord.None
             ? clockRecord.Reading.Time
             : null;
-        TableDigests = (LeaseAndRecordTables.ComputeDigest(LeaseAndRecordTables.EncodeLeases(ListBlobs, _clusterTime)),
-            LeaseAndRecordTables.ComputeDigest(
-            LeaseAndRecordTables.EncodeRecords(ListBlobs)));
+        LeaseAndRecordDigests = (LeaseAndRecordBackupCodec.ComputeDigest(LeaseAndRecordBackupCodec.EncodeLeases(ListBlobs, _clusterTime)),
+            LeaseAndRecordBackupCodec.ComputeDigest(
+            LeaseAndRecordBackupCodec.EncodeRecords(ListBlobs)));
     }
 
     public long Revision => _view.Revision;
@@ -32,8 +32,8 @@ internal sealed class ChangeFileEncoder
 
     public long CompactedRevision => _view.CompactedRevision;
 
-    /// <inheritdoc cref="BackupState.TableDigests"/>
-    public (long Leases, long Records) TableDigests { get; }
+    /// <inheritdoc cref="BackupState.LeaseAndRecordDigests"/>
+    public (long Leases, long Records) LeaseAndRecordDigests { get; }
 
     /// <param name="fromRevision">The revision after which the changes begin.</param>
     /// <param name="savedDigests">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
@@ -44,29 +44,29 @@ internal sealed class ChangeFileEncoder
     {
         BackupEntryWriter endEntryWriter = new();
         endEntryWriter.WriteEnd(Revision);
-        bool areLeasesUnchanged = savedDigests?.Leases == TableDigests.Leases;
-        bool writesRecords = savedDigests?.Records != TableDigests.Records;
-        TransientValues[] rules = _job.Read(() => TransientValueRuleRecords.Read(_view));
+        bool areLeasesUnchanged = savedDigests?.Leases == LeaseAndRecordDigests.Leases;
+        bool writesRecords = savedDigests?.Records != LeaseAndRecordDigests.Records;
+        TransientValues[] rules = _job.ReadFromOpenView(() => TransientValueRuleRecords.Read(_view));
         MetadataChange[]? changes = journal.Read(_store!, afterIndex, Revision)?.Where(change => change.Kind != MetadataChangeKind.EmptyPut
-            || Array.Exists(rules, rule => change.Name.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
+            || Array.Exists(rules, rule => change.RecordNameOrKey.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
         bool writesJournal = changes is not null && fromRevision < Revision && (changes.Length > 0 || writesRecords || !areLeasesUnchanged);
         ReadOnlyMemory<byte> endedLeases = changes is null && fromRevision < Revision
-            ? LeaseAndRecordTables.EncodeLeasesEndedAfter(ListBlobs, afterIndex)
+            ? LeaseAndRecordBackupCodec.EncodeLeasesEndedAfter(ListBlobs, afterIndex)
             : default;
-        return EncodeVersions(fromRevision)
-            .Concat(writesJournal ? JournalEntryCodec.Write(changes!) : [])
+        return EncodeKeyVersionsAfter(fromRevision)
+            .Concat(writesJournal ? MetadataChangeCodec.Write(changes!) : [])
             .Concat(endedLeases.IsEmpty ? [] : [endedLeases])
-            .Concat(areLeasesUnchanged && endedLeases.IsEmpty ? [] : LeaseAndRecordTables.EncodeLeases(ListBlobs, _clusterTime))
-            .Concat(writesRecords || writesJournal ? LeaseAndRecordTables.EncodeRecords(ListBlobs) : [])
+            .Concat(areLeasesUnchanged && endedLeases.IsEmpty ? [] : LeaseAndRecordBackupCodec.EncodeLeases(ListBlobs, _clusterTime))
+            .Concat(writesRecords || writesJournal ? LeaseAndRecordBackupCodec.EncodeRecords(ListBlobs) : [])
             .Append(endEntryWriter.WrittenMemory);
     }
 
     /// <summary>Encodes the key versions after a revision.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> EncodeVersions(long fromRevision)
+    public IEnumerable<ReadOnlyMemory<byte>> EncodeKeyVersionsAfter(long fromRevision)
     {
         BackupEntryWriter entries = new();
         (long Revision, int SubRevision) nextPosition = (fromRevision + 1, 0);
-        while (_job.Read(ReadPiece))
+        while (_job.ReadFromOpenView(ReadPiece))
             yield return entries.WrittenMemory;
 
         bool ReadPiece()
@@ -74,7 +74,7 @@ internal sealed class ChangeFileEncoder
             entries.Clear();
             _view.ReadVersionsFrom(nextPosition.Revision, nextPosition.SubRevision, PieceBytes, (in version) =>
             {
-                entries.WriteVersion(version);
+                entries.WriteKeyVersion(version);
                 nextPosition = (version.Revision, version.Order + 1);
             });
             return !entries.WrittenMemory.IsEmpty;
@@ -83,7 +83,7 @@ internal sealed class ChangeFileEncoder
 
     private IReadOnlyList<NamedBlob> ListBlobs(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> afterName, int count)
     {
-        _job.ReportProgress();
-        return _job.Read(() => _view.ListBlobs(prefix.Span, afterName.Span, count));
+        _job.RecordProgressAndThrottle();
+        return _job.ReadFromOpenView(() => _view.ListBlobs(prefix.Span, afterName.Span, count));
     }
 }

@@ -12,7 +12,7 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
     private readonly Lock _lock = new();
     private Task<HeldLease>? _grantTask;
     private int _keyCount;
-    private int _userCount;
+    private int _participantCount;
     private bool _hasEnded;
 
     public bool IsShared => keysMax > 1;
@@ -21,23 +21,23 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
         $"{name}/{new string('0', index)}{lease.Id.ToString("x", CultureInfo.InvariantCulture)}";
 
     /// <summary>Adds a user, and returns the index of its key. Returns null if the lease is full or has ended.</summary>
-    public int? TryJoin()
+    public int? TryAddParticipant()
     {
         lock (_lock)
         {
             if (_hasEnded || _keyCount == keysMax)
                 return null;
-            _userCount++;
+            _participantCount++;
             return _keyCount++;
         }
     }
 
     /// <summary>Removes a user. Returns true for the last one, which must call <see cref="RevokeAsync"/>.</summary>
-    public bool Leave()
+    public bool RemoveParticipant()
     {
         lock (_lock)
         {
-            if (--_userCount > 0)
+            if (--_participantCount > 0)
                 return false;
             _keyCount = keysMax;
             return true;
@@ -45,10 +45,10 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
     }
 
     /// <summary>Grants the lease at the first call.</summary>
-    public Task<HeldLease> GetAsync(CancellationToken cancellationToken)
+    public Task<HeldLease> GetOrGrantAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
-            return _grantTask ??= leasePool.TakeAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
+            return _grantTask ??= leasePool.ReuseOrGrantAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
     }
 
     /// <summary>Deletes the keys of all users. Those that are still waiting arrive again. A second call does nothing.</summary>
@@ -61,6 +61,6 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
             _hasEnded = true;
         }
         if (_grantTask is { IsCompletedSuccessfully: true })
-            await leasePool.DiscardAsync(await _grantTask.InPlace()).InPlace();
+            await leasePool.DiscardAndRevokeAsync(await _grantTask.InPlace()).InPlace();
     }
 }

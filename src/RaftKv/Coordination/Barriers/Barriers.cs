@@ -5,15 +5,15 @@ public sealed class Barriers
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _timeProvider;
-    private readonly Func<string, WaitQueue> _getWaitQueue;
+    private readonly Func<string, DistributedWaitQueue> _getWaitQueue;
     private readonly LeasePool _leasePool;
     private readonly WaiterConcurrencyLimiter _waiterLimiter;
     private readonly Lock _lock = new();
-    private readonly Dictionary<(string Name, int Participants), LocalBarrier> _localBarriers = [];
+    private readonly Dictionary<(string Name, int Participants), LocalBarrierParticipants> _localBarriers = [];
 
     internal Barriers(
         IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool, WaiterConcurrencyLimiter waiterLimiter,
-        Func<string, WaitQueue> getWaitQueue) =>
+        Func<string, DistributedWaitQueue> getWaitQueue) =>
         (_store, _timeProvider, _leasePool, _waiterLimiter, _getWaitQueue) = (store, timeProvider, leasePool, waiterLimiter, getWaitQueue);
 
     /// <summary>Arrives at a barrier and waits for the other participants. The barrier can be reused afterward.</summary>
@@ -29,20 +29,21 @@ public sealed class Barriers
         string name, int participants, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        CoordinationRules.CheckCount(participants, nameof(participants));
+        CoordinationRules.ValidateParticipantCount(participants, nameof(participants));
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
         WaitDeadline deadline = new(_timeProvider, settings.WaitTimeout);
-        LocalBarrier? barrier;
+        LocalBarrierParticipants? barrier;
         lock (_lock)
         {
             if (!_localBarriers.TryGetValue((name, participants), out barrier))
             {
                 _localBarriers.Add(
                     (name, participants),
-                    barrier = new LocalBarrier(_store, _timeProvider, _leasePool, _waiterLimiter, _getWaitQueue(name), name, participants));
+                    barrier = new LocalBarrierParticipants(
+                        _store, _timeProvider, _leasePool, _waiterLimiter, _getWaitQueue(name), name, participants));
             }
-            barrier.CallerCount++;
+            barrier.ActiveCallCount++;
         }
         try
         {
@@ -53,7 +54,7 @@ public sealed class Barriers
         {
             bool isLastCaller;
             lock (_lock)
-                isLastCaller = --barrier.CallerCount == 0 && _localBarriers.Remove((name, participants));
+                isLastCaller = --barrier.ActiveCallCount == 0 && _localBarriers.Remove((name, participants));
             if (isLastCaller)
                 barrier.Close();
         }

@@ -7,10 +7,10 @@ namespace RaftKv.Coordination;
 internal sealed class ExpiredBarrierArrival(IKeyValueStore store, string name, string key, long arrivalRevision)
 {
     /// <summary>Removes the key, and returns whether the barrier had opened for it.</summary>
-    public async ValueTask<bool> HasPassedAsync(CancellationToken cancellationToken)
+    public async ValueTask<bool> RemoveAndCheckIfPassedAsync(CancellationToken cancellationToken)
     {
         // Rewriting the marker fails every opening in flight, which may have listed the key.
-        KeyRange fallbackKey = BarrierMarker.FallbackKey(name);
+        KeyRange fallbackKey = BarrierProgressMarker.FallbackKey(name);
         Transaction rewriteMarker = Transaction.When(Compare.Version(fallbackKey).Equal(0))
             .Then(Operation.Put(fallbackKey.Start, default)).Else(Operation.Put(fallbackKey.Start, default, new PutOptions { KeepsValue = true }));
         Transaction deleteArrivalKey = Transaction.When(Compare.ModRevision(key).Equal(arrivalRevision)).Then(Operation.Delete(key));
@@ -18,7 +18,7 @@ internal sealed class ExpiredBarrierArrival(IKeyValueStore store, string name, s
             Transaction.Always(Operation.Nested(rewriteMarker), Operation.Nested(deleteArrivalKey)), cancellationToken).InPlace();
         try
         {
-            return await FindGroupEndAsync(cancellationToken).InPlace() is { } groupEndRevision
+            return await FindLastArrivalOfGroupAsync(cancellationToken).InPlace() is { } groupEndRevision
                 && (await store.GetAsync(key, new ReadOptions { Revision = groupEndRevision }, cancellationToken)
                     .InPlace())?.CreateRevision == arrivalRevision;
         }
@@ -30,14 +30,14 @@ internal sealed class ExpiredBarrierArrival(IKeyValueStore store, string name, s
     }
 
     // Returns the revision of the last arrival in the first opening that reached this key's revision, or null if no opening has.
-    private async ValueTask<long?> FindGroupEndAsync(CancellationToken cancellationToken)
+    private async ValueTask<long?> FindLastArrivalOfGroupAsync(CancellationToken cancellationToken)
     {
         for (long? groupEndRevision = null, readRevision = 0; ;)
         {
             ReadOptions readOptions = new() { Revision = readRevision.Value };
             KeyValue? primaryMarker = await store.GetAsync(name, readOptions, cancellationToken).InPlace();
-            KeyValue? fallbackMarker = await store.GetAsync(BarrierMarker.FallbackKey(name).Start, readOptions, cancellationToken).InPlace();
-            long passedRevision = new BarrierMarker(name, primaryMarker, fallbackMarker).PassedRevision;
+            KeyValue? fallbackMarker = await store.GetAsync(BarrierProgressMarker.FallbackKey(name).Start, readOptions, cancellationToken).InPlace();
+            long passedRevision = new BarrierProgressMarker(name, primaryMarker, fallbackMarker).LastPassedArrivalRevision;
             if (passedRevision < arrivalRevision)
                 return groupEndRevision;
             (groupEndRevision, readRevision) = (passedRevision, Math.Max(primaryMarker?.ModRevision ?? 0, fallbackMarker?.ModRevision ?? 0) - 1);

@@ -10,10 +10,10 @@ public sealed class Elections
     private readonly TimeProvider _timeProvider;
     private readonly WaitDeadline _noDeadline;
     private readonly RestoredLeaseVerifier _restoredLeaseVerifier;
-    private readonly Func<string, WaitQueue> _getWaitQueue;
+    private readonly Func<string, DistributedWaitQueue> _getWaitQueue;
 
     internal Elections(
-        IKeyValueStore store, TimeProvider timeProvider, RestoredLeaseVerifier restoredLeaseVerifier, Func<string, WaitQueue> waitQueue)
+        IKeyValueStore store, TimeProvider timeProvider, RestoredLeaseVerifier restoredLeaseVerifier, Func<string, DistributedWaitQueue> waitQueue)
     {
         (_store, _timeProvider, _restoredLeaseVerifier, _getWaitQueue) = (store, timeProvider, restoredLeaseVerifier, waitQueue);
         _noDeadline = new WaitDeadline(timeProvider, Timeout.InfiniteTimeSpan);
@@ -38,7 +38,7 @@ public sealed class Elections
         string name, ReadOnlyMemory<byte> value, HoldOptions options, CancellationToken stopping = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        WaitQueue waitQueue = GetWaitQueue(name);
+        DistributedWaitQueue waitQueue = GetWaitQueue(name);
         CoordinationRules.ValidateOptions(options);
         return RunElectionLoopAsync(waitQueue, value.ToArray(), options.TimeToLive, stopping);
     }
@@ -62,12 +62,12 @@ public sealed class Elections
     // This iterator and the leadership iterator resume on the thread pool, because the caller's code follows and must not run on the library's
     // threads.
     private async IAsyncEnumerable<ElectedLeader> ObserveAsync(
-        WaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
+        DistributedWaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long lastRevision = 0;
         while (true)
         {
-            (KeyValue? leaderPair, long revision) = await CoordinationRules.RetryAsync(
+            (KeyValue? leaderPair, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
                 () => ReadLeaderAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
             if (leaderPair is not null && leaderPair.ModRevision != lastRevision)
             {
@@ -80,18 +80,18 @@ public sealed class Elections
         }
     }
 
-    private async ValueTask<(KeyValue? First, long Revision)> ReadLeaderAsync(WaitQueue waitQueue, CancellationToken cancellationToken)
+    private async ValueTask<(KeyValue? First, long Revision)> ReadLeaderAsync(DistributedWaitQueue waitQueue, CancellationToken cancellationToken)
     {
         while (true)
         {
             (KeyValue? leaderPair, long revision) = await waitQueue.ReadFirstContenderAsync(cancellationToken).InPlace();
-            if (leaderPair is null || await _restoredLeaseVerifier.ConfirmAsync([leaderPair], revision, cancellationToken).InPlace())
+            if (leaderPair is null || await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync([leaderPair], revision, cancellationToken).InPlace())
                 return (leaderPair, revision);
         }
     }
 
     private async IAsyncEnumerable<Leadership> RunElectionLoopAsync(
-        WaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
+        DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
         {
@@ -102,7 +102,7 @@ public sealed class Elections
             {
                 // Stopping only notifies the loop body. The instance stays the leader until the body returns.
                 using CancellationTokenRegistration registration = stopping.UnsafeRegister(
-                    static lease => ((HeldLease)lease!).NotifyEnded(), entry.Lease);
+                    static lease => ((HeldLease)lease!).CancelLostTokens(), entry.Lease);
                 yield return leadership;
             }
             finally
@@ -112,13 +112,13 @@ public sealed class Elections
         }
     }
 
-    private async ValueTask<WaitEntry?> CampaignAsync(
-        WaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
+    private async ValueTask<WaitQueueEntry?> CampaignAsync(
+        DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
     {
         try
         {
-            return (await CoordinationRules.RetryAsync(
-                () => waitQueue.WaitAsync(AcquisitionRule.Exclusive, value, timeToLive, _noDeadline, stopping), _timeProvider,
+            return (await CoordinationRules.RetryTransientFailuresAsync(
+                () => waitQueue.WaitToAcquireAsync(AcquisitionRule.Exclusive, value, timeToLive, _noDeadline, stopping), _timeProvider,
                 stopping).InPlace()).WaitEntry;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -127,7 +127,7 @@ public sealed class Elections
         }
     }
 
-    private WaitQueue GetWaitQueue(string name)
+    private DistributedWaitQueue GetWaitQueue(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         return _getWaitQueue(name);

@@ -5,7 +5,7 @@ namespace RaftKv.Coordination;
 /// <summary>This instance's leadership of an election. <see cref="Hold.Lost"/> is also canceled when the election loop is stopped.</summary>
 public sealed class Leadership : Hold
 {
-    internal Leadership(WaitEntry entry)
+    internal Leadership(WaitQueueEntry entry)
         : base(entry)
     {
     }

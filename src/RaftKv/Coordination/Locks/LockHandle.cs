@@ -3,7 +3,7 @@ namespace RaftKv.Coordination;
 /// <summary>An acquired lock. Dispose the handle to release the lock.</summary>
 public sealed class LockHandle : Hold
 {
-    internal LockHandle(WaitEntry entry, string name, bool isShared)
+    internal LockHandle(WaitQueueEntry entry, string name, bool isShared)
         : base(entry) => (Name, IsShared) = (name, isShared);
 
     /// <summary>The lock's name.</summary>

@@ -9,9 +9,10 @@ namespace RaftKv.Coordination;
 public sealed class Locks
 {
     private readonly TimeProvider _timeProvider;
-    private readonly Func<string, WaitQueue> _getWaitQueue;
+    private readonly Func<string, DistributedWaitQueue> _getWaitQueue;
 
-    internal Locks(TimeProvider timeProvider, Func<string, WaitQueue> getWaitQueue) => (_timeProvider, _getWaitQueue) = (timeProvider, getWaitQueue);
+    internal Locks(TimeProvider timeProvider, Func<string, DistributedWaitQueue> getWaitQueue) =>
+        (_timeProvider, _getWaitQueue) = (timeProvider, getWaitQueue);
 
     /// <summary>Acquires a lock, and waits if it is taken.</summary>
     /// <param name="name">The lock's name.</param>
@@ -25,7 +26,7 @@ public sealed class Locks
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);
-        (WaitEntry? entry, bool isBlockedLocally) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        (WaitQueueEntry? entry, bool isBlockedLocally) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
         return entry is null
             ? throw CoordinationRules.TimeoutError($"The lock '{name}' could not be acquired", settings.WaitTimeout, isBlockedLocally)
             : new LockHandle(entry, name, settings.Shared);
@@ -42,7 +43,7 @@ public sealed class Locks
         LockOptions settings = ValidateOptions(name, options);
         if (settings.WaitTimeout == TimeSpan.Zero)
             return await TryAcquireAsync(name, settings, cancellationToken).InPlace();
-        (WaitEntry? entry, _) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        (WaitQueueEntry? entry, _) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
         return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
@@ -55,15 +56,15 @@ public sealed class Locks
     public async ValueTask<LockHandle?> TryAcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);
-        if (!await _getWaitQueue(name).IsFreeAsync(AcquisitionRuleFor(settings), cancellationToken).InPlace())
+        if (!await _getWaitQueue(name).CanAcquireImmediatelyAsync(AcquisitionRuleFor(settings), cancellationToken).InPlace())
             return null;
-        (WaitEntry? entry, _) = await WaitAsync(name, settings, TimeSpan.Zero, cancellationToken).InPlace();
+        (WaitQueueEntry? entry, _) = await WaitAsync(name, settings, TimeSpan.Zero, cancellationToken).InPlace();
         return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
-    private ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
+    private ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
         string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _getWaitQueue(name).WaitAsync(AcquisitionRuleFor(settings), AcquisitionRuleFor(settings)
+        _getWaitQueue(name).WaitToAcquireAsync(AcquisitionRuleFor(settings), AcquisitionRuleFor(settings)
             .WaiterKeyValue, settings.TimeToLive, new WaitDeadline(_timeProvider, timeout), cancellationToken);
 
     private static AcquisitionRule AcquisitionRuleFor(LockOptions options) => options.Shared ? AcquisitionRule.Shared : AcquisitionRule.Exclusive;

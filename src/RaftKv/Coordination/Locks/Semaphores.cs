@@ -4,9 +4,9 @@ namespace RaftKv.Coordination;
 public sealed class Semaphores
 {
     private readonly TimeProvider _timeProvider;
-    private readonly Func<string, WaitQueue> _getWaitQueue;
+    private readonly Func<string, DistributedWaitQueue> _getWaitQueue;
 
-    internal Semaphores(TimeProvider timeProvider, Func<string, WaitQueue> getWaitQueue) =>
+    internal Semaphores(TimeProvider timeProvider, Func<string, DistributedWaitQueue> getWaitQueue) =>
         (_timeProvider, _getWaitQueue) = (timeProvider, getWaitQueue);
 
     /// <summary>Acquires a slot of a semaphore, and waits if none is free.</summary>
@@ -35,11 +35,11 @@ public sealed class Semaphores
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        CoordinationRules.CheckCount(countMax, nameof(countMax));
+        CoordinationRules.ValidateParticipantCount(countMax, nameof(countMax));
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
-        (WaitEntry? entry, _) = await _getWaitQueue(name).WaitAsync(
-            AcquisitionRule.Limited(countMax), default, settings.TimeToLive, new WaitDeadline(_timeProvider, settings.WaitTimeout),
+        (WaitQueueEntry? entry, _) = await _getWaitQueue(name).WaitToAcquireAsync(
+            AcquisitionRule.WithHolderLimit(countMax), default, settings.TimeToLive, new WaitDeadline(_timeProvider, settings.WaitTimeout),
             cancellationToken).InPlace();
         return entry is null ? null : new SemaphoreHandle(entry, name);
     }

@@ -9,23 +9,23 @@ namespace RaftKv.Coordination;
 internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeProvider)
 {
     // When more keys are tracked, the idle ones are forgotten.
-    private const int KeysMax = 1024;
+    private const int TrackedKeysMax = 1024;
 
     // A key counts as contended for this many bursts after another process has written it.
-    private const int ContentionWindowBursts = 3;
+    private const int BurstsUntilUncontended = 3;
     private const int PollsMax = 48;
 
     // The writes that others may make for each of ours. It is just under 2, so that three busy processes never all wait at once.
     private const double OtherWritesPerOwnWrite = 1.75;
 
     // For how many bursts a process that has had less than its share continues without waiting.
-    private const int CreditBurstsMax = 3;
+    private const int CatchUpBurstsMax = 3;
 
     private static readonly BurstLimits UncontendedLimits = new(CommitCount: 32, TimeSpan.FromMilliseconds(100), QuietPollCount: 1);
     private static readonly BurstLimits ContendedLimits = new(CommitCount: 8, TimeSpan.FromMilliseconds(40), QuietPollCount: 4);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TotalWaitMax = TimeSpan.FromSeconds(1);
     private static readonly RangeOptions LocalReadOptions = new() { Serializable = true, KeysOnly = true };
 
     private readonly Lock _lock = new();
@@ -54,20 +54,20 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
     /// <summary>Waits for other processes if this one has completed a burst.</summary>
     /// <returns>Whether it has waited.</returns>
     /// <exception cref="RaftKvException">The key could not be read.</exception>
-    public async ValueTask<bool> WaitAsync(string key, CancellationToken cancellationToken)
+    public async ValueTask<bool> YieldToOtherWritersAsync(string key, CancellationToken cancellationToken)
     {
         WriteBurst burst;
         TimeSpan pause;
         lock (_lock)
         {
             burst = BurstOf(key);
-            if (!burst.IsComplete || timeProvider.GetElapsedTime(burst.LastActiveAt) > burst.PauseDuration)
+            if (!burst.HasReachedLimits || timeProvider.GetElapsedTime(burst.LastActiveAt) > burst.PauseDuration)
                 return false;
             pause = burst.EndAndGetPause();
-            if (burst.WriteCredit >= 0)
+            if (burst.ExcessWritesByOthers >= 0)
                 return false;
         }
-        WaitDeadline deadline = new(timeProvider, WaitMax);
+        WaitDeadline deadline = new(timeProvider, TotalWaitMax);
         for (int pollCount = 1, quietPollCount = 0; ; pollCount++)
         {
             // Cancels the wait and not the delay, because a canceled delay would continue on the thread pool.
@@ -76,9 +76,10 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
             lock (_lock)
             {
                 quietPollCount = burst.ObserveOtherWrites(rangeResult.Items is [var pair] ? pair : null) ? 0 : quietPollCount + 1;
-                if (burst.WriteCredit < 0 && quietPollCount < burst.BurstLimits.QuietPollCount && pollCount < PollsMax && !deadline.IsExpired)
+                if (burst.ExcessWritesByOthers < 0 && quietPollCount < burst.BurstLimits.QuietPollCount && pollCount < PollsMax
+                    && !deadline.IsExpired)
                     continue;
-                burst.WriteCredit = Math.Max(0, burst.WriteCredit);
+                burst.ExcessWritesByOthers = Math.Max(0, burst.ExcessWritesByOthers);
                 return true;
             }
         }
@@ -89,7 +90,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
         if (_bursts.TryGetValue(key, out WriteBurst? burst))
             return burst;
         burst = _olderBursts.GetValueOrDefault(key) ?? new WriteBurst();
-        if (_bursts.Count == KeysMax)
+        if (_bursts.Count == TrackedKeysMax)
         {
             (_bursts, _olderBursts) = (_olderBursts, _bursts);
             _bursts.Clear();
@@ -110,13 +111,13 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
         private long? _lastKeyVersion;
 
         /// <summary>The writes of other processes beyond their share. It is negative while they have had less.</summary>
-        public double WriteCredit { get; set; }
+        public double ExcessWritesByOthers { get; set; }
 
         public int CommitCount { get; private set; }
 
         public long LastActiveAt { get; set; }
 
-        public bool IsComplete => CommitCount >= BurstLimits.CommitCount && _duration >= BurstLimits.Duration;
+        public bool HasReachedLimits => CommitCount >= BurstLimits.CommitCount && _duration >= BurstLimits.Duration;
 
         /// <summary>The time in which another process can finish a failing attempt and commit the next one.</summary>
         public TimeSpan PauseDuration => Clamp(2 * _duration / CommitCount);
@@ -131,7 +132,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
             long otherWriteCount = Math.Max(0, version - (_lastKeyVersion ?? version));
             _lastKeyVersion = version;
             if (otherWriteCount > 0)
-                (WriteCredit, _contendedUntilBurst) = (WriteCredit + otherWriteCount, _burstNumber + ContentionWindowBursts);
+                (ExcessWritesByOthers, _contendedUntilBurst) = (ExcessWritesByOthers + otherWriteCount, _burstNumber + BurstsUntilUncontended);
             return otherWriteCount > 0;
         }
 
@@ -141,13 +142,13 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
 
         public void Reset() => (CommitCount, _writeCount, _duration) = (0, 0, TimeSpan.Zero);
 
-        /// <summary>Charges the burst to <see cref="WriteCredit"/>, and returns the time between the polls that follow.</summary>
+        /// <summary>Charges the burst to <see cref="ExcessWritesByOthers"/>, and returns the time between the polls that follow.</summary>
         public TimeSpan EndAndGetPause()
         {
             // Every 4th pause is twice as long, every 16th four times, and so on. That admits processes whose round trips are far longer than ours.
             long pauseFactor = 1L << (int)(long.TrailingZeroCount(++_burstNumber) / 2);
             (TimeSpan pause, double writesOwedToOthers) = (Clamp(PauseDuration * pauseFactor), OtherWritesPerOwnWrite * _writeCount);
-            WriteCredit = Math.Min(WriteCredit, CreditBurstsMax * writesOwedToOthers) - writesOwedToOthers;
+            ExcessWritesByOthers = Math.Min(ExcessWritesByOthers, CatchUpBurstsMax * writesOwedToOthers) - writesOwedToOthers;
             Reset();
             return pause;
         }

@@ -15,14 +15,14 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
     private readonly Dictionary<string, KeyReservation> _lastReservations = [];
 
     /// <summary>Acquires the keys, or returns null if another transaction holds or awaits any of them.</summary>
-    public IDisposable? TryEnter(string[] keys)
+    public IDisposable? TryLockKeys(string[] keys)
     {
         lock (_lock)
             return keys.Any(_lastReservations.ContainsKey) ? null : AppendReservation(keys).Begin();
     }
 
     /// <summary>Acquires the keys after all earlier transactions that use any of them.</summary>
-    public async ValueTask<IDisposable> EnterAsync(string[] keys, CancellationToken cancellationToken)
+    public async ValueTask<IDisposable> LockKeysAsync(string[] keys, CancellationToken cancellationToken)
     {
         Task[] predecessorTasks;
         KeyReservation reservation;
@@ -59,7 +59,7 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
             foreach (string key in keys.Where(key => _lastReservations.GetValueOrDefault(key) == reservation))
                 _lastReservations.Remove(key);
         }
-        InlineCompletion.Complete(store, () => endedSource.TrySetResult());
+        InlineCompletionRunner.RunAsLibraryThread(store, () => endedSource.TrySetResult());
     }
 
     private sealed class KeyReservation(LocalKeyLockTable keyLocks, string[] keys, TimeProvider timeProvider) : IDisposable

@@ -22,13 +22,13 @@ public sealed class OptimisticTransaction
     private readonly HashSet<string> _keysReadAfterWrite = [];
 
     // The values that the previous attempt's failed commit returned. They are from this attempt's revision.
-    private readonly Dictionary<string, KeyValue?> _valuesFromConflict = [];
+    private readonly Dictionary<string, KeyValue?> _valuesFromFailedCommit = [];
 
     // The results of the reads that were made before the function ran. They become conditions of the commit only if the function makes the same
     // reads.
     private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetchedRanges = [];
-    private readonly List<(KeyRange Keys, bool KeysOnly)> _compactedReads = [];
-    private List<PutOperation>? _optionalPuts;
+    private readonly List<(KeyRange Keys, bool KeysOnly)> _readsFailedByCompaction = [];
+    private List<PutOperation>? _bestEffortPuts;
     private Task<long>? _snapshotRevisionTask;
     private bool _hasEnded;
 
@@ -36,14 +36,14 @@ public sealed class OptimisticTransaction
         (_store, _cancellationToken) = (store, cancellationToken);
 
     /// <summary>Whether the snapshot's revision was compacted, so that this attempt cannot continue.</summary>
-    internal bool HasCompactedReads => _compactedReads.Count > 0;
+    internal bool HasCompactedReads => _readsFailedByCompaction.Count > 0;
 
-    /// <summary>The reads that failed because the snapshot no longer had their values. Valid after <see cref="End"/>.</summary>
-    internal IReadOnlyList<(KeyRange Keys, bool KeysOnly)> CompactedReads => _compactedReads;
+    /// <summary>The reads that failed because the snapshot no longer had their values. Valid after <see cref="MarkFunctionReturned"/>.</summary>
+    internal IReadOnlyList<(KeyRange Keys, bool KeysOnly)> ReadsFailedByCompaction => _readsFailedByCompaction;
 
     internal bool IsReadOnly => _writes.Count == 0;
 
-    internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys).Union(_rangeReads.RangeDescriptions)];
+    internal string[] AccessedKeysAndRanges => [.. _reads.Keys.Union(_writes.Keys).Union(_rangeReads.RangeDescriptions)];
 
     /// <summary>The keys that were both read and written, each with the pair that was read.</summary>
     internal IEnumerable<KeyValuePair<string, KeyValue?>> ReadAndWrittenKeys => _reads.Where(read => _writes.ContainsKey(read.Key));
@@ -108,7 +108,7 @@ public sealed class OptimisticTransaction
                 _keysReadAfterWrite.Add(key);
                 return pendingWrite.Value is null ? null : UncommittedPair(key, pendingWrite.Value);
             }
-            if (_reads.TryGetValue(key, out KeyValue? cachedPair) || _valuesFromConflict.TryGetValue(key, out cachedPair))
+            if (_reads.TryGetValue(key, out KeyValue? cachedPair) || _valuesFromFailedCommit.TryGetValue(key, out cachedPair))
                 return _reads[key] = cachedPair;
         }
         KeyValue? pair = SinglePairOrNull(await ReadSnapshotAsync(KeyRange.Single(key), keysOnly: false).InPlace());
@@ -132,7 +132,7 @@ public sealed class OptimisticTransaction
     }
 
     /// <summary>Called when the function has returned. Later reads and writes throw.</summary>
-    internal void End()
+    internal void MarkFunctionReturned()
     {
         lock (_lock)
             _hasEnded = true;
@@ -140,7 +140,7 @@ public sealed class OptimisticTransaction
 
     /// <summary>Commits the writes, unless something that was read has changed.</summary>
     /// <returns>Null after a commit. After a conflict, the next attempt, which may already know the keys' new values.</returns>
-    internal async ValueTask<OptimisticTransaction?> CommitAsync()
+    internal async ValueTask<OptimisticTransaction?> CommitOrGetNextAttemptAsync()
     {
         Transaction commitTransaction = Transaction.When(
             [.. _reads.Select(read => Compare.ModRevision(read.Key).Equal(read.Value?.ModRevision ?? 0))])
@@ -148,17 +148,17 @@ public sealed class OptimisticTransaction
                 ? Operation.Put(KeyRange.ToUtf8(write.Key), value, options)
                 : Operation.Delete(write.Key))])
             .Else([.. _reads.Keys.Select(Operation.Get)]);
-        if (_writes.Count + _optionalPuts?.Count <= Transaction.OptionalWriteTrimThreshold)
+        if (_writes.Count + _bestEffortPuts?.Count <= Transaction.OptionalWriteTrimThreshold)
             commitTransaction = commitTransaction.Then(
-                [.. _optionalPuts!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
+                [.. _bestEffortPuts!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
         try
         {
-            if (await _store.TryCommitAsync(_rangeReads.AddConditions(commitTransaction), _cancellationToken)
+            if (await _store.TryCommitAsync(_rangeReads.AddRangeUnchangedConditions(commitTransaction), _cancellationToken)
                 .InPlace() is not { Succeeded: false } result)
                 return null;
             OptimisticTransaction nextAttempt = new(_store, _cancellationToken) { _snapshotRevisionTask = Task.FromResult(result.Revision) };
             foreach ((string key, OperationResult readResult) in _reads.Keys.Zip(result.Results))
-                nextAttempt._valuesFromConflict[key] = SinglePairOrNull((RangeResult)readResult);
+                nextAttempt._valuesFromFailedCommit[key] = SinglePairOrNull((RangeResult)readResult);
             return nextAttempt;
         }
         catch (FutureRevisionException)
@@ -236,7 +236,7 @@ public sealed class OptimisticTransaction
         RangeOptions snapshotOptions = new()
         {
             Revision = await revisionTask.InPlace(),
-            Serializable = StoreEnvironment.IsEmbedded(_store),
+            Serializable = UnderlyingStoreAccessor.IsEmbedded(_store),
             KeysOnly = keysOnly,
         };
         try
@@ -248,7 +248,7 @@ public sealed class OptimisticTransaction
             lock (_lock)
             {
                 if (!_hasEnded)
-                    _compactedReads.Add((keys, keysOnly));
+                    _readsFailedByCompaction.Add((keys, keysOnly));
             }
             throw;
         }
@@ -271,7 +271,8 @@ public sealed class OptimisticTransaction
 
     private PutOptions? InheritedOptions(string key)
     {
-        if (!_reads.TryGetValue(key, out KeyValue? readPair) && (readPair = _rangeReads.Find(key)) is null && !_keysReadAfterWrite.Contains(key))
+        if (!_reads.TryGetValue(key, out KeyValue? readPair) && (readPair = _rangeReads.FindPairReadWithValue(key)) is null
+            && !_keysReadAfterWrite.Contains(key))
             return null;
         return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) pendingWrite)
             ? pendingWrite.Options
@@ -279,10 +280,10 @@ public sealed class OptimisticTransaction
     }
 
     /// <summary>Adds a put that is omitted if the transaction is large, or writes the same key.</summary>
-    internal void AddOptionalPut(PutOperation put)
+    internal void AddBestEffortPut(PutOperation put)
     {
         lock (_lock)
-            (_optionalPuts ??= []).Add(put);
+            (_bestEffortPuts ??= []).Add(put);
     }
 
     private void RequireOpen()

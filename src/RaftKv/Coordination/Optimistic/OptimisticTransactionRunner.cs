@@ -7,11 +7,11 @@ internal sealed class OptimisticTransactionRunner(
 {
     // Half of the default limit for the operations in a transaction.
     private const int PrefetchedReadsMax = 64;
-    private const int PauseFactorMax = 2;
+    private const int BackoffMultiplierMax = 2;
 
     // The same as the default timeout of a lock.
     public static readonly TimeSpan ConflictTimeout = WaitOptions.Default.WaitTimeout;
-    private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan BackoffMax = TimeSpan.FromMilliseconds(500);
 
     public async ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
     {
@@ -28,15 +28,15 @@ internal sealed class OptimisticTransactionRunner(
                 // Prefetch the reads that failed before. A value that is dropped while the function runs is readable only as the snapshot begins.
                 await attempt.PrefetchAsync(compactedReads).ConfigureAwait(false);
                 (bool hasReturned, T result) = await TryRunFunctionAsync(function, attempt).ConfigureAwait(false);
-                compactedReads = [.. compactedReads.Concat(attempt.CompactedReads).TakeLast(PrefetchedReadsMax)];
+                compactedReads = [.. compactedReads.Concat(attempt.ReadsFailedByCompaction).TakeLast(PrefetchedReadsMax)];
                 if (hasReturned && attempt.IsReadOnly)
                     return result;
-                string[] keys = attempt.Keys;
+                string[] keys = attempt.AccessedKeysAndRanges;
                 OptimisticTransaction? nextAttempt = null;
-                if (hasReturned && (reservation ??= keyLocks.TryEnter(keys)) is not null)
+                if (hasReturned && (reservation ??= keyLocks.TryLockKeys(keys)) is not null)
                 {
                     startTimestamp += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
-                    nextAttempt = await attempt.CommitAsync().ConfigureAwait(false);
+                    nextAttempt = await attempt.CommitOrGetNextAttemptAsync().ConfigureAwait(false);
                     foreach ((string key, KeyValue? readPair) in attempt.ReadAndWrittenKeys)
                         backoff.RecordAttempt(key, readPair, startTimestamp, writeCount: nextAttempt is null ? 1 : 0);
                     if (nextAttempt is null)
@@ -46,12 +46,13 @@ internal sealed class OptimisticTransactionRunner(
                 if (deadline.IsExpired)
                     throw ConflictTimeoutError(keys);
                 if (reservation is null)
-                    reservation = await keyLocks.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
+                    reservation = await keyLocks.LockKeysAsync(keys, cancellationToken).ConfigureAwait(false);
                 // Pause after every second conflict. An immediate retry always beats a process that must read first, and a pause lets that process
                 // finish. Alternating avoids both starvation and constant conflicts.
                 if (conflictCount % 2 == 1 && nextAttempt is not null)
                 {
-                    await Task.Delay(RandomPause(timeProvider.GetElapsedTime(startTimestamp)), timeProvider, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(
+                        RandomBackoff(timeProvider.GetElapsedTime(startTimestamp)), timeProvider, cancellationToken).ConfigureAwait(false);
                     nextAttempt = null;
                 }
                 attempt = nextAttempt ?? new OptimisticTransaction(store, cancellationToken);
@@ -78,7 +79,7 @@ internal sealed class OptimisticTransactionRunner(
         }
         finally
         {
-            attempt.End();
+            attempt.MarkFunctionReturned();
         }
     }
 
@@ -88,17 +89,17 @@ internal sealed class OptimisticTransactionRunner(
         long startTimestamp = timeProvider.GetTimestamp();
         foreach ((string key, _) in attempt.ReadAndWrittenKeys)
         {
-            if (await backoff.WaitAsync(key, cancellationToken).InPlace())
+            if (await backoff.YieldToOtherWritersAsync(key, cancellationToken).InPlace())
                 break;
         }
         return timeProvider.GetTimestamp() - startTimestamp;
     }
 
     // A random pause of a few attempts. A longer one would miss the time in which the winner backs off.
-    private TimeSpan RandomPause(TimeSpan attemptDuration)
+    private TimeSpan RandomBackoff(TimeSpan attemptDuration)
     {
-        double maxMillis = Math.Min(Math.Max(1, attemptDuration.TotalMilliseconds) * PauseFactorMax, PauseMax.TotalMilliseconds);
-        return TimeSpan.FromMilliseconds(maxMillis * (StoreEnvironment.NextRandom(store) & 1023) / 1024);
+        double maxMillis = Math.Min(Math.Max(1, attemptDuration.TotalMilliseconds) * BackoffMultiplierMax, BackoffMax.TotalMilliseconds);
+        return TimeSpan.FromMilliseconds(maxMillis * (UnderlyingStoreAccessor.NextRandom(store) & 1023) / 1024);
     }
 
     public static RaftKvException ConflictTimeoutError(string[] keys) => new(

@@ -18,7 +18,7 @@ internal sealed record PendingUpdate(
     public RangeResult? ConflictReadResult { get; set; }
 
     /// <summary>Continues the calling async method in the caller's execution context, which its function and decorators may rely on.</summary>
-    public void RestoreContext()
+    public void RestoreCallerExecutionContext()
     {
         if (_context is not null)
             ExecutionContext.Restore(_context);

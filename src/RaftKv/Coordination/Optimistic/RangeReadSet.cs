@@ -11,7 +11,7 @@ namespace RaftKv.Coordination;
 internal sealed class RangeReadSet
 {
     // The default limit of RaftKv and etcd. A nested transaction shares it with its parent.
-    private const int OperationsMax = 128;
+    private const int TransactionOperationsMax = 128;
 
     private static readonly RangeOptions FutureRevisionOptions = new() { Revision = long.MaxValue, CountOnly = true };
 
@@ -36,15 +36,16 @@ internal sealed class RangeReadSet
     }
 
     /// <summary>Returns a pair that was read with its value, or null.</summary>
-    public KeyValue? Find(string key) => _keys.Count > 0 && _keys.GetValueOrDefault(Hex(KeyRange.ToUtf8(key))) is (var pair, true) ? pair : null;
+    public KeyValue? FindPairReadWithValue(string key) =>
+        _keys.Count > 0 && _keys.GetValueOrDefault(Hex(KeyRange.ToUtf8(key))) is (var pair, true) ? pair : null;
 
     /// <summary>Adds the conditions to a commit.</summary>
-    public Transaction AddConditions(Transaction commitTransaction)
+    public Transaction AddRangeUnchangedConditions(Transaction commitTransaction)
     {
         if (_rangeConditions.Count == 0)
             return commitTransaction;
         Compare[] compares = [.. commitTransaction.Compares, .. _rangeConditions.Values];
-        int groupSize = Math.Max(1, (OperationsMax - Math.Max(compares.Length, commitTransaction.Success.Count)) / 2);
+        int groupSize = Math.Max(1, (TransactionOperationsMax - Math.Max(compares.Length, commitTransaction.Success.Count)) / 2);
         IEnumerable<Operation> deletionChecks = _keys.Values.Select(static read => KeyRange.Single(read.Pair.Key)).Chunk(groupSize)
             .Select(static keys => Operation.Nested(
                 Transaction.When([.. keys.Select(static key => Compare.Version(key).Greater(0))]).Else(

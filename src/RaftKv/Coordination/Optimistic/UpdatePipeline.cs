@@ -15,10 +15,10 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
     private const int BatchGrowthFactor = 32;
 
     // A condition on a value repeats it in the log. A larger value ends the batch.
-    private const int ComparedBytesMax = 4096;
+    private const int ValueConditionBytesMax = 4096;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, Backlog> _backlogs = [];
+    private readonly Dictionary<string, KeyUpdateQueue> _updateQueuesByKey = [];
     private long _lastSequenceNumber;
 
     private enum AttemptOutcome : byte
@@ -42,37 +42,37 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
 
     private void Enqueue(PendingUpdate update)
     {
-        Backlog? backlog;
+        KeyUpdateQueue? updateQueue;
         lock (_lock)
         {
-            if (!_backlogs.TryGetValue(update.Key, out backlog))
-                _backlogs[update.Key] = backlog = new Backlog(update.Key);
-            backlog.WaitingUpdates.Enqueue(update, update.SequenceNumber);
+            if (!_updateQueuesByKey.TryGetValue(update.Key, out updateQueue))
+                _updateQueuesByKey[update.Key] = updateQueue = new KeyUpdateQueue(update.Key);
+            updateQueue.WaitingUpdates.Enqueue(update, update.SequenceNumber);
         }
-        Schedule(backlog);
+        ScheduleBatch(updateQueue);
     }
 
     // While updates wait, a batch is always queued for the key. If a function or a request hangs, LocalKeyLockTable starts that batch after a short
     // time.
-    private void Schedule(Backlog backlog)
+    private void ScheduleBatch(KeyUpdateQueue updateQueue)
     {
         lock (_lock)
         {
-            if (backlog.IsScheduled || backlog.WaitingUpdates.Count == 0)
+            if (updateQueue.HasQueuedBatch || updateQueue.WaitingUpdates.Count == 0)
                 return;
-            backlog.IsScheduled = true;
-            backlog.ActiveBatchCount++;
+            updateQueue.HasQueuedBatch = true;
+            updateQueue.ActiveBatchCount++;
         }
-        _ = RunBatchAsync(backlog);
+        _ = RunBatchAsync(updateQueue);
     }
 
-    private PendingUpdate? Dequeue(Backlog backlog, long sequenceNumberMax = long.MaxValue)
+    private PendingUpdate? Dequeue(KeyUpdateQueue updateQueue, long sequenceNumberMax = long.MaxValue)
     {
         lock (_lock)
         {
-            while (backlog.WaitingUpdates.TryPeek(out PendingUpdate? update, out long sequenceNumber) && sequenceNumber <= sequenceNumberMax)
+            while (updateQueue.WaitingUpdates.TryPeek(out PendingUpdate? update, out long sequenceNumber) && sequenceNumber <= sequenceNumberMax)
             {
-                backlog.WaitingUpdates.Dequeue();
+                updateQueue.WaitingUpdates.Dequeue();
                 if (!update.Cancellation.IsCancellationRequested)
                     return update;
             }
@@ -80,32 +80,32 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         }
     }
 
-    private async Task RunBatchAsync(Backlog backlog)
+    private async Task RunBatchAsync(KeyUpdateQueue updateQueue)
     {
-        using IDisposable reservation = await keyLocks.EnterAsync([backlog.Key], CancellationToken.None).ConfigureAwait(false);
+        using IDisposable reservation = await keyLocks.LockKeysAsync([updateQueue.Key], CancellationToken.None).ConfigureAwait(false);
         lock (_lock)
-            backlog.IsScheduled = false;
-        if (Dequeue(backlog) is { } firstUpdate)
+            updateQueue.HasQueuedBatch = false;
+        if (Dequeue(updateQueue) is { } firstUpdate)
         {
-            Schedule(backlog);
-            await ReadAndCommitAsync(backlog, firstUpdate).InPlace();
+            ScheduleBatch(updateQueue);
+            await ReadAndCommitAsync(updateQueue, firstUpdate).InPlace();
         }
         lock (_lock)
         {
-            if (--backlog.ActiveBatchCount == 0 && backlog.WaitingUpdates.Count == 0)
-                _backlogs.Remove(backlog.Key);
+            if (--updateQueue.ActiveBatchCount == 0 && updateQueue.WaitingUpdates.Count == 0)
+                _updateQueuesByKey.Remove(updateQueue.Key);
         }
     }
 
-    private async Task ReadAndCommitAsync(Backlog backlog, PendingUpdate firstUpdate)
+    private async Task ReadAndCommitAsync(KeyUpdateQueue updateQueue, PendingUpdate firstUpdate)
     {
-        firstUpdate.RestoreContext();
+        firstUpdate.RestoreCallerExecutionContext();
         long lastSequenceNumber = Interlocked.Read(ref _lastSequenceNumber);
         long startTimestamp;
         KeyValue? storedPair;
         try
         {
-            if (await backoff.WaitAsync(firstUpdate.Key, firstUpdate.Cancellation).ConfigureAwait(false))
+            if (await backoff.YieldToOtherWritersAsync(firstUpdate.Key, firstUpdate.Cancellation).ConfigureAwait(false))
                 firstUpdate.ConflictReadResult = null;
             startTimestamp = timeProvider.GetTimestamp();
             storedPair = await ReadAsync(firstUpdate).ConfigureAwait(false);
@@ -115,23 +115,23 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
             Complete(firstUpdate, failure);
             // The updates that waited for this read fail with it. Otherwise their timeouts would add up during an outage.
             while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout }
-                && Dequeue(backlog, lastSequenceNumber) is { } waitingUpdate)
+                && Dequeue(updateQueue, lastSequenceNumber) is { } waitingUpdate)
                 Complete(waitingUpdate, failure);
             return;
         }
 
-        Batch batch = new() { ExpectedPair = storedPair };
-        List<Task<AttemptOutcome>> attemptTasks = [AttemptAsync(firstUpdate, batch, isFirstInBatch: true)];
-        while (attemptTasks.Count < backlog.BatchSize && batch.ExpectedPair is not { Value.Length: > ComparedBytesMax }
-            && Dequeue(backlog) is { } nextUpdate)
-            attemptTasks.Add(AttemptAsync(nextUpdate, batch, isFirstInBatch: false));
+        UpdateBatch batch = new() { ExpectedPair = storedPair };
+        List<Task<AttemptOutcome>> attemptTasks = [ComputeAndSendUpdateAsync(firstUpdate, batch, isFirstInBatch: true)];
+        while (attemptTasks.Count < updateQueue.BatchSize && batch.ExpectedPair is not { Value.Length: > ValueConditionBytesMax }
+            && Dequeue(updateQueue) is { } nextUpdate)
+            attemptTasks.Add(ComputeAndSendUpdateAsync(nextUpdate, batch, isFirstInBatch: false));
         AttemptOutcome[] outcomes = await Task.WhenAll(attemptTasks).InPlace();
 
         // One conflict usually fails the rest of the batch, so send less while another process keeps winning, or while requests are reordered.
         (int commitCount, bool hasConflict) =
             (outcomes.Count(static attempt => attempt == AttemptOutcome.Committed), outcomes.Contains(AttemptOutcome.Conflicted));
-        backlog.BatchSize = Math.Clamp(
-            hasConflict ? Math.Max(2 * commitCount, backlog.BatchSize / 2) : BatchGrowthFactor * backlog.BatchSize, 1, BatchSizeMax);
+        updateQueue.BatchSize = Math.Clamp(
+            hasConflict ? Math.Max(2 * commitCount, updateQueue.BatchSize / 2) : BatchGrowthFactor * updateQueue.BatchSize, 1, BatchSizeMax);
         // A later update of this batch has replaced the value that the first one's conflict returned.
         if (commitCount > 0)
             firstUpdate.ConflictReadResult = null;
@@ -140,9 +140,9 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
     }
 
     // Computes and sends the update, and advances the batch's expected value, before it first yields.
-    private async Task<AttemptOutcome> AttemptAsync(PendingUpdate update, Batch batch, bool isFirstInBatch)
+    private async Task<AttemptOutcome> ComputeAndSendUpdateAsync(PendingUpdate update, UpdateBatch batch, bool isFirstInBatch)
     {
-        update.RestoreContext();
+        update.RestoreCallerExecutionContext();
         bool isValueComputed = false;
         try
         {
@@ -207,9 +207,10 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         return AttemptOutcome.Conflicted;
     }
 
-    private void Complete(PendingUpdate update, Exception? failure) => InlineCompletion.Complete(store, () => update.Completion.SetResult(failure));
+    private void Complete(PendingUpdate update, Exception? failure) =>
+        InlineCompletionRunner.RunAsLibraryThread(store, () => update.Completion.SetResult(failure));
 
-    private sealed class Backlog(string key)
+    private sealed class KeyUpdateQueue(string key)
     {
         public string Key => key;
 
@@ -217,7 +218,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         public PriorityQueue<PendingUpdate, long> WaitingUpdates { get; } = new();
 
         /// <summary>Whether a batch is queued that has not started.</summary>
-        public bool IsScheduled { get; set; }
+        public bool HasQueuedBatch { get; set; }
 
         /// <summary>How many batches are queued or running.</summary>
         public int ActiveBatchCount { get; set; }
@@ -225,7 +226,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         public int BatchSize { get; set; } = BatchSizeMax;
     }
 
-    private sealed class Batch
+    private sealed class UpdateBatch
     {
         /// <summary>The key as it will be if all updates so far commit. Its revisions are known only before the first update.</summary>
         public KeyValue? ExpectedPair { get; set; }

@@ -4,8 +4,8 @@ namespace RaftKv.Coordination;
 internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatcher)
 {
     private readonly Lock _lock = new();
-    private readonly LinkedList<Consumer> _waitingConsumers = [];
-    private readonly List<Consumer> _timedOutConsumers = [];
+    private readonly LinkedList<WaitingConsumer> _waitingConsumers = [];
+    private readonly List<WaitingConsumer> _timedOutConsumers = [];
     private bool _isClosed;
 
     public int Count
@@ -18,56 +18,56 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
     }
 
     /// <summary>The consumers whose timeout has passed. They still get an item if one is ready.</summary>
-    public Consumer[] TimedOutConsumers
+    public WaitingConsumer[] TimedOutConsumers
     {
         get
         {
             lock (_lock)
             {
-                _timedOutConsumers.RemoveAll(static consumer => consumer.Node.List is null);
+                _timedOutConsumers.RemoveAll(static consumer => consumer.WaitListNode.List is null);
                 return [.. _timedOutConsumers];
             }
         }
     }
 
     /// <summary>Waits for a claim. Returns no task if the list is closed, and a null claim if the time is up and no item is ready.</summary>
-    public Task<ClaimedItem?>? TryWait(WaitOptions options, WaitDeadline deadline, CancellationToken cancellationToken)
+    public Task<ClaimedItem?>? WaitForItemUnlessClosed(WaitOptions options, WaitDeadline deadline, CancellationToken cancellationToken)
     {
-        Consumer consumer = new(options, cancellationToken);
+        WaitingConsumer consumer = new(options, cancellationToken);
         lock (_lock)
         {
             if (_isClosed)
                 return null;
-            _waitingConsumers.AddLast(consumer.Node);
+            _waitingConsumers.AddLast(consumer.WaitListNode);
         }
         return WaitAsync(consumer, deadline);
     }
 
     /// <summary>Refuses further consumers, unless one is waiting.</summary>
-    public bool TryClose()
+    public bool TryCloseIfEmpty()
     {
         lock (_lock)
             return _isClosed = _waitingConsumers.Count == 0;
     }
 
     /// <summary>Returns the oldest consumers that have the same options.</summary>
-    public List<Consumer> PeekBatch(int countMax)
+    public List<WaitingConsumer> PeekOldestWithSameOptions(int countMax)
     {
         lock (_lock)
             return [.. _waitingConsumers.TakeWhile(next => next.ClaimOptions == _waitingConsumers.First!.Value.ClaimOptions).Take(countMax)];
     }
 
     /// <summary>Defers the cancellation of consumers until <see cref="EndClaim"/>, and drops those that are already canceled.</summary>
-    public void BeginClaim(List<Consumer> consumers)
+    public void BeginClaim(List<WaitingConsumer> consumers)
     {
         lock (_lock)
         {
-            consumers.RemoveAll(static consumer => consumer.Node.List is null);
+            consumers.RemoveAll(static consumer => consumer.WaitListNode.List is null);
             consumers.ForEach(static consumer => consumer.IsClaiming = true);
         }
     }
 
-    public void EndClaim(List<Consumer> consumers, List<ClaimedItem> claimedItems)
+    public void EndClaim(List<WaitingConsumer> consumers, List<ClaimedItem> claimedItems)
     {
         for (int i = 0; i < consumers.Count; i++)
         {
@@ -80,26 +80,26 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
         }
     }
 
-    public void Complete(Consumer consumer, ClaimedItem? claimedItem)
+    public void Complete(WaitingConsumer consumer, ClaimedItem? claimedItem)
     {
         if (TryRemove(consumer, evenIfClaiming: true))
-            InlineCompletion.Complete(store, () => consumer.SetResult(claimedItem));
+            InlineCompletionRunner.RunAsLibraryThread(store, () => consumer.SetResult(claimedItem));
     }
 
     public void FailAll(Exception failure)
     {
-        Consumer[] allConsumers;
+        WaitingConsumer[] allConsumers;
         lock (_lock)
         {
             allConsumers = [.. _waitingConsumers];
             _waitingConsumers.Clear();
         }
-        InlineCompletion.Complete(store, () => Array.ForEach(allConsumers, consumer => consumer.SetException(failure)));
+        InlineCompletionRunner.RunAsLibraryThread(store, () => Array.ForEach(allConsumers, consumer => consumer.SetException(failure)));
     }
 
-    private async Task<ClaimedItem?> WaitAsync(Consumer consumer, WaitDeadline deadline)
+    private async Task<ClaimedItem?> WaitAsync(WaitingConsumer consumer, WaitDeadline deadline)
     {
-        using CancellationTokenRegistration registration = consumer.Token.UnsafeRegister(state => Cancel((Consumer)state!), consumer);
+        using CancellationTokenRegistration registration = consumer.Token.UnsafeRegister(state => Cancel((WaitingConsumer)state!), consumer);
         if (deadline.Timeout != Timeout.InfiniteTimeSpan)
         {
             while (!deadline.IsExpired && !consumer.Task.IsCompleted)
@@ -114,36 +114,36 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
         return await consumer.Task.InPlace();
     }
 
-    private void Cancel(Consumer consumer)
+    private void Cancel(WaitingConsumer consumer)
     {
         if (!TryRemove(consumer, evenIfClaiming: false))
             return;
         wakeDispatcher();
-        InlineCompletion.Complete(store, () => consumer.SetCanceled(consumer.Token));
+        InlineCompletionRunner.RunAsLibraryThread(store, () => consumer.SetCanceled(consumer.Token));
     }
 
-    private bool TryRemove(Consumer consumer, bool evenIfClaiming)
+    private bool TryRemove(WaitingConsumer consumer, bool evenIfClaiming)
     {
         lock (_lock)
         {
-            if (consumer.Node.List is null || (consumer.IsClaiming && !evenIfClaiming))
+            if (consumer.WaitListNode.List is null || (consumer.IsClaiming && !evenIfClaiming))
                 return false;
-            _waitingConsumers.Remove(consumer.Node);
+            _waitingConsumers.Remove(consumer.WaitListNode);
             return true;
         }
     }
 
-    internal sealed class Consumer(WaitOptions options, CancellationToken token) : TaskCompletionSource<ClaimedItem?>
+    internal sealed class WaitingConsumer(WaitOptions options, CancellationToken token) : TaskCompletionSource<ClaimedItem?>
     {
         public (TimeSpan TimeToLive, int? AttemptsMax) ClaimOptions { get; } = (options.TimeToLive, (options as TakeOptions)?.AttemptsMax);
 
         public CancellationToken Token => token;
 
-        public LinkedListNode<Consumer> Node => field ??= new(this);
+        public LinkedListNode<WaitingConsumer> WaitListNode => field ??= new(this);
 
         public bool IsClaiming { get; set; }
 
         /// <summary>Whether the view has caught up with the store since the consumer's timeout.</summary>
-        public bool HasCurrentView { get; set; }
+        public bool HasViewCaughtUpSinceTimeout { get; set; }
     }
 }

@@ -9,18 +9,19 @@ namespace RaftKv.Coordination;
 internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? DelayDuration = null, long ClaimRevision = 0, long LeaseId = 0)
 {
     // The claim of a short delay expires within this time, which saves comparing the clocks.
-    private static readonly TimeSpan ClaimExpiryWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ClaimExpiryGracePeriod = TimeSpan.FromSeconds(1);
 
     public static Comparer<DelayedItem> CheckTimeComparer { get; } = Comparer<DelayedItem>.Create(
-        static (left, right) => left.CheckAt == right.CheckAt ? string.CompareOrdinal(left.Id, right.Id) : left.CheckAt.CompareTo(right.CheckAt));
+        static (left, right) =>
+            left.DueCheckTime == right.DueCheckTime ? string.CompareOrdinal(left.Id, right.Id) : left.DueCheckTime.CompareTo(right.DueCheckTime));
 
     /// <summary>When this process checks whether the item is due, by its own clock.</summary>
-    public DateTimeOffset CheckAt { get; init; } = DelayDuration is null ? DueAt : DueAt + ClaimExpiryWait;
+    public DateTimeOffset DueCheckTime { get; init; } = DelayDuration is null ? DueAt : DueAt + ClaimExpiryGracePeriod;
 
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
     public static DelayedItem? FromClaim(string id, KeyValue claim) =>
         !QueueConsumerKeyMatcher.IsRunningClaim(claim.Value.Span)
-            && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } dueAt } record
-            ? new(id, dueAt, record.Detail == ClaimRecord.AbsoluteDateMarker ? null : dueAt - record.Since, claim.ModRevision, claim.Lease)
+            && QueueItemClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } dueAt } record
+            ? new(id, dueAt, record.Detail == QueueItemClaimRecord.AbsoluteDateMarker ? null : dueAt - record.Since, claim.ModRevision, claim.Lease)
             : null;
 }

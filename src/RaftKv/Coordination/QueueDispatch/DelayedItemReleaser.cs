@@ -7,68 +7,70 @@ namespace RaftKv.Coordination;
 /// A consumer publishes its clock only when that clock passes a due time, so an idle queue writes nothing. It reads the other clocks afterward, so
 /// the consumer that completes the majority sees that majority.
 /// </remarks>
-internal sealed class DelayedItemReleaser(QueueContext context, QueueKeys keys, QueueView view, ConsumerPresenceKey consumerKey)
+internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout keys, QueueHeadView view, ConsumerPresenceKey consumerKey)
 {
     // A wall clock can jump while a timer runs, so it is read this often. Items that become due within one interval share their requests.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(400);
 
     // Only the first consumers are compared, so the cost does not grow with their number.
-    private static readonly RangeOptions FirstConsumersOptions = new() { Limit = 9 };
+    private static readonly RangeOptions ClockSampleRangeOptions = new() { Limit = 9 };
 
     private long? _checkedAt;
 
     /// <summary>The time until the next call of <see cref="ReleaseDueItemsAsync"/>, or null if no item is delayed.</summary>
-    public TimeSpan? TimeUntilNextCheck => view.Index.DelayedItems.Min?.CheckAt - context.Now is not { } remainingTime ? null
+    public TimeSpan? TimeUntilNextCheck => view.Index.DelayedItems.Min?.DueCheckTime - context.Now is not { } remainingTime ? null
         : remainingTime > TimeSpan.Zero && remainingTime < CheckInterval ? remainingTime
         : CheckInterval;
 
     /// <returns>Whether the index has changed.</returns>
     public async ValueTask<bool> ReleaseDueItemsAsync(TimeSpan timeToLive, int batchMax, bool isUrgent)
     {
-        if (!(view.Index.DelayedItems.Min?.CheckAt <= context.Now)
+        if (!(view.Index.DelayedItems.Min?.DueCheckTime <= context.Now)
             || (!isUrgent && _checkedAt is { } lastCheckedAt && context.TimeProvider.GetElapsedTime(lastCheckedAt) < CheckInterval))
             return false;
         DateTimeOffset now = context.Now;
-        DelayedItem[] dueItems = [.. view.Index.DelayedItems.TakeWhile(item => item.CheckAt <= now).Take(batchMax)];
+        DelayedItem[] dueItems = [.. view.Index.DelayedItems.TakeWhile(item => item.DueCheckTime <= now).Take(batchMax)];
         if (!consumerKey.Exists || dueItems.Any(item => item.DueAt > consumerKey.WrittenAt))
-            await consumerKey.WriteAsync(timeToLive, view.Revision).InPlace();
-        RangeResult consumers = await context.Store.RangeAsync(keys.ConsumersRange, FirstConsumersOptions).InPlace();
+            await consumerKey.WriteAsync(timeToLive, view.SyncedRevision).InPlace();
+        RangeResult consumers = await context.Store.RangeAsync(keys.ConsumersRange, ClockSampleRangeOptions).InPlace();
         DateTimeOffset[] consumerClockTimes =
-            [.. consumers.Items.Select(static pair => ClaimRecord.ReadTime(pair.ValueText)).OfType<DateTimeOffset>()];
-        DateTimeOffset majorityTime = consumerClockTimes.Length == 0 ? now : MajorityClock.MajorityTime(consumerClockTimes);
+            [.. consumers.Items.Select(static pair => QueueItemClaimRecord.ReadTime(pair.ValueText)).OfType<DateTimeOffset>()];
+        DateTimeOffset majorityTime = consumerClockTimes.Length == 0 ? now : MajorityWallClock.LatestTimeReachedByMajority(consumerClockTimes);
         DelayedItem[] dueByMajority = [.. dueItems.Where(item => item.DueAt <= majorityTime)];
         _checkedAt = dueByMajority.Length == batchMax ? null : context.TimeProvider.GetTimestamp();
 
         DelayedItem[][] confirmedItemsByLease =
             await Task.WhenAll(
-                dueByMajority.GroupBy(static item => item.LeaseId).Select(leaseGroup => ConfirmByLeaseAgeAsync([.. leaseGroup], now))).InPlace();
+                dueByMajority.GroupBy(static item => item.LeaseId).Select(leaseGroup => FilterDueByLeaseAgeAsync([.. leaseGroup], now))).InPlace();
         foreach (DelayedItem item in confirmedItemsByLease.SelectMany(static leaseGroup => leaseGroup))
             view.Index.Set(item);
-        DelayedItem[] itemsToRelease = [.. confirmedItemsByLease.SelectMany(static leaseGroup => leaseGroup).Where(item => item.CheckAt <= now)];
+        DelayedItem[] itemsToRelease = [.. confirmedItemsByLease.SelectMany(static leaseGroup => leaseGroup).Where(item => item.DueCheckTime <= now)];
         if (itemsToRelease.Length > 0)
             await context.Store.TryCommitAsync(Transaction.Always([.. itemsToRelease.Select(EndDelayOperation)])).InPlace();
         foreach (DelayedItem item in itemsToRelease)
-            view.Index.Set(new ReadyItem(item.Id, Attempts: null));
+            view.Index.Set(new ReadyQueueItem(item.Id, Attempts: null));
         return dueByMajority.Length > 0;
     }
 
     private Operation EndDelayOperation(DelayedItem item) => Operation.Nested(
-        Transaction.When(Compare.ModRevision(keys.Claims.SingleKeyRange(item.Id)).Equal(item.ClaimRevision)).Then(keys.EndDelayOperations(item.Id)));
+        Transaction.When(Compare.ModRevision(keys.Claims.SingleKeyRange(item.Id)).Equal(item.ClaimRevision))
+            .Then(keys.OperationsToEndDelay(item.Id)));
 
     // The due time of a duration comes from the producer's clock, which may be behind. So the age of the claim's lease must confirm the duration,
     // and otherwise the item's next check is postponed. A later item can have renewed the lease, by up to a 400th of the duration (SharedLeasePool).
-    private async Task<DelayedItem[]> ConfirmByLeaseAgeAsync(DelayedItem[] items, DateTimeOffset now)
+    private async Task<DelayedItem[]> FilterDueByLeaseAgeAsync(DelayedItem[] items, DateTimeOffset now)
     {
         if (!items.Any(IsTimedByLease) || await context.Store.Leases.GetAsync(items[0].LeaseId).InPlace() is not { } lease)
             return items;
         TimeSpan leaseAge = lease.TimeToLive - lease.Remaining;
         return [.. items.Select(
             item => IsTimedByLease(item) && item.DelayDuration - leaseAge is { } remainingTime && remainingTime > item.DelayDuration / 400
-            ? item with { CheckAt = now + remainingTime + CheckInterval }
+            ? item with { DueCheckTime = now + remainingTime + CheckInterval }
             : item)];
     }
 
     // A lease does not count the time that it has spent in a backup, and etcd restarts every lease when its leader changes.
-    private bool IsTimedByLease(DelayedItem item) => item.DelayDuration is not null && view.Revision - item.ClaimRevision < StoreRecovery.RevisionBump
-        && StoreEnvironment.UnwrapDecorators(context.Store) is not IRemoteStore { IsPlainEtcd: true };
+    private bool IsTimedByLease(DelayedItem item) => item.DelayDuration is not null
+        && view.SyncedRevision - item.ClaimRevision < StoreRecovery.RevisionBump
+        && UnderlyingStoreAccessor.UnwrapDecorators(context.Store) is not IRemoteStore { IsPlainEtcd: true };
 }

@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Takes the items of one queue through a dispatcher. It is thread-safe.</summary>
-internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, QueueHandlerPolicy? policy)
+internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keys, QueueHandlerPolicy? policy)
 {
     private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
@@ -16,7 +16,7 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, QueueH
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (Dispatcher.Consumers.TryWait(options, deadline, cancellationToken) is not { } claimTask)
+            if (Dispatcher.Consumers.WaitForItemUnlessClosed(options, deadline, cancellationToken) is not { } claimTask)
                 return (null, true);
             if (await claimTask.InPlace() is not { } claimedItem)
                 return (null, false);
@@ -27,20 +27,20 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, QueueH
 
     /// <summary>Gives back an item that the handler cannot read, if another replica has not tried it yet. The attempt is not counted.</summary>
     /// <returns>False if every replica has failed to read the item. The caller then still holds it.</returns>
-    public async ValueTask<bool> TryReturnUnreadableAsync(QueueItem item)
+    public async ValueTask<bool> TryRequeueUnreadableItemAsync(QueueItem item)
     {
-        string unreadableMarkerKey = keys.Attempts.KeyText(item.Id + QueueKeys.UnreadableSuffix);
+        string unreadableMarkerKey = keys.Attempts.KeyText(item.Id + QueueKeyLayout.UnreadableByHandlersKeySuffix);
         Transaction readTransaction = Transaction.Always(
-            Operation.Get(unreadableMarkerKey), Operation.Range(keys.Handlers.AllKeys), Operation.Range(keys.LegacyConsumersRange));
+            Operation.Get(unreadableMarkerKey), Operation.Range(keys.HandlerPresenceKeys.AllKeys), Operation.Range(keys.LegacyConsumersRange));
         RangeResult[] rangeResults = [.. (await context.Store.TransactAsync(readTransaction).InPlace()).Results.Cast<RangeResult>()];
-        string[] handlerIds = [.. rangeResults[1].Items.Select(keys.Handlers.IdOf).Where(QueueItemId.IsValid)];
+        string[] handlerIds = [.. rangeResults[1].Items.Select(keys.HandlerPresenceKeys.IdOf).Where(QueueItemIdCodec.IsValid)];
         string[] failedHandlerIds =
             [.. rangeResults[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlerIds)];
-        item.WriteOnReturn = Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlerIds));
+        item.ExtraWriteOnRequeue = Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlerIds));
         if (failedHandlerIds.Length == handlerIds.Length && !rangeResults[2].Items.Any(LockKeyMatcher.Matches))
             return false;
         policy!.SkipItem(item.Id);
-        await item.ReturnAsync().InPlace();
+        await item.RequeueUnprocessedAsync().InPlace();
         return true;
     }
 
@@ -56,7 +56,9 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, QueueH
                 return null;
             KeyValue? tracePair = policy is not null && QueueTracing.HasListeners
                 ? await store.GetAsync(
-                    keys.Attempts.Key(id + QueueKeys.TraceSuffix), StoreEnvironment.IsEmbedded(store) ? LocalReadOptions : null).InPlace()
+                    keys.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), UnderlyingStoreAccessor.IsEmbedded(store)
+                        ? LocalReadOptions
+                        : null).InPlace()
                 : null;
             item = new QueueItem(context, keys, claimedItem, pair.Value, attemptsMax) { TraceContext = tracePair?.ValueText };
             if (policy is null || QueueHandlerPolicy.MayHaveCausedCrash(claimedItem.Item))

@@ -12,28 +12,28 @@ namespace RaftKv.Coordination;
 [SuppressMessage("Design", "CA1001", Justification = "The loop disposes of the view when it ends.")]
 internal sealed class QueueDispatcher
 {
-    private const int BatchMax = 32;
+    private const int ClaimBatchSizeMax = 32;
     private const int IdleLeasesMax = 4;
 
     // This many of the waiting processes race for the first item. So one or two crashed processes delay nothing.
     private const int CompetingProcessesMax = 3;
 
-    private static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(125);
+    private static readonly TimeSpan UnclaimedItemTakeoverDelay = TimeSpan.FromMilliseconds(125);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     // How long the view is kept without consumers, so that a consumer that polls does not read all delayed items each time.
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private readonly QueueContext _context;
-    private readonly QueueKeys _keys;
+    private readonly QueueKeyLayout _keys;
     private readonly QueueHandlerPolicy? _policy;
     private readonly WakeSignal _signal;
-    private readonly QueueView _view;
-    private readonly ItemClaimer _claimer;
+    private readonly QueueHeadView _view;
+    private readonly QueueItemClaimer _claimer;
     private readonly DelayedItemReleaser _delayedItemReleaser;
     private readonly ConsumerPresenceKey _waiterPresenceKey;
     private readonly ConsumerPresenceKey _handlerPresenceKey;
-    private int _batchMax = BatchMax;
+    private int _claimBatchSizeMax = ClaimBatchSizeMax;
     private long _lastUsedAt;
     private (string? Id, long Since) _firstReadyItem;
     private bool _isViewStale;
@@ -42,14 +42,14 @@ internal sealed class QueueDispatcher
     /// <param name="context">The store.</param>
     /// <param name="keys">The queue.</param>
     /// <param name="policy">A hosted handler's policy, with which the loop runs until it is stopped. Otherwise the loop ends when idle.</param>
-    public QueueDispatcher(QueueContext context, QueueKeys keys, QueueHandlerPolicy? policy)
+    public QueueDispatcher(QueueContext context, QueueKeyLayout keys, QueueHandlerPolicy? policy)
     {
         (_context, _keys, _policy, _lastUsedAt) = (context, keys, policy, context.TimeProvider.GetTimestamp());
         _signal = new WakeSignal(context.Store, context.TimeProvider);
-        _view = new QueueView(context.Store, keys, _signal.Set, OnConsumerChanged);
-        _claimer = new ItemClaimer(context, keys, _view, policy);
-        _waiterPresenceKey = new ConsumerPresenceKey(context, keys.WaitingProcesses, publishesClock: policy is null, _signal.Set);
-        _handlerPresenceKey = new ConsumerPresenceKey(context, keys.Handlers, publishesClock: true, _signal.Set);
+        _view = new QueueHeadView(context.Store, keys, _signal.Set, OnConsumerChanged);
+        _claimer = new QueueItemClaimer(context, keys, _view, policy);
+        _waiterPresenceKey = new ConsumerPresenceKey(context, keys.WaitingProcessKeys, publishesClock: policy is null, _signal.Set);
+        _handlerPresenceKey = new ConsumerPresenceKey(context, keys.HandlerPresenceKeys, publishesClock: true, _signal.Set);
         _delayedItemReleaser = new DelayedItemReleaser(context, keys, _view, policy is null ? _waiterPresenceKey : _handlerPresenceKey);
         Consumers = new ConsumerWaitList(context.Store, _signal.Set);
     }
@@ -65,7 +65,7 @@ internal sealed class QueueDispatcher
     public void Wake() => _signal.Set();
 
     /// <summary>Ends the loop as soon as no consumer waits.</summary>
-    public void Stop()
+    public void StopWhenIdle()
     {
         _isStopping = true;
         _signal.Set();
@@ -75,25 +75,26 @@ internal sealed class QueueDispatcher
     public async Task RunAsync()
     {
         TraceSuppressor.Suppress();
-        using SpaceReserveScope reserveScope = new(SpaceReserveUse.CleanupStep);
-        while (!((_isStopping || (_policy is null && _context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout)) && Consumers.TryClose()))
+        using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
+        while (!((_isStopping || (_policy is null && _context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout))
+            && Consumers.TryCloseIfEmpty()))
         {
             TimeSpan? pause = TimeSpan.Zero;
             try
             {
-                pause = await StepAsync().InPlace();
+                pause = await DispatchOnceAsync().InPlace();
             }
             catch (InvalidRequestException tooLarge)
-                when (tooLarge.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _batchMax > 1)
+                when (tooLarge.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _claimBatchSizeMax > 1)
             {
                 // The store has lower limits than the defaults.
-                _batchMax /= 2;
+                _claimBatchSizeMax /= 2;
             }
             catch (Exception failure)
             {
                 Consumers.FailAll(failure);
                 // Without a consumer or a view, there is nothing to keep. This also ends the loop of a store that was closed.
-                if (_policy is null && _view.Revision == 0 && Consumers.TryClose())
+                if (_policy is null && _view.SyncedRevision == 0 && Consumers.TryCloseIfEmpty())
                     break;
                 await PauseAfterFailureAsync().InPlace();
             }
@@ -101,16 +102,16 @@ internal sealed class QueueDispatcher
                 await _signal.WaitAsync(pause).InPlace();
         }
         _view.Dispose();
-        _claimer.ReturnLeases();
-        await Task.WhenAll(_waiterPresenceKey.RevokeAsync().AsTask(), _handlerPresenceKey.RevokeAsync().AsTask()).InPlace();
+        _claimer.ReturnLeasesToPool();
+        await Task.WhenAll(_waiterPresenceKey.RevokeLeaseAsync().AsTask(), _handlerPresenceKey.RevokeLeaseAsync().AsTask()).InPlace();
     }
 
     private static TimeSpan? ShorterOf(TimeSpan? first, TimeSpan? second) => first is null || second < first ? second : first;
 
     private void OnConsumerChanged(WatchEvent change)
     {
-        _waiterPresenceKey.UpdateRank(change);
-        if (change.Current is null && _keys.Handlers.FindId(change.Key.Span) is not null)
+        _waiterPresenceKey.UpdateOlderConsumerCount(change);
+        if (change.Current is null && _keys.HandlerPresenceKeys.FindId(change.Key.Span) is not null)
             _policy?.OnHandlerLeft();
     }
 
@@ -123,29 +124,29 @@ internal sealed class QueueDispatcher
     }
 
     // Returns how long to wait for a signal: zero to continue immediately, or null for no limit.
-    private async ValueTask<TimeSpan?> StepAsync()
+    private async ValueTask<TimeSpan?> DispatchOnceAsync()
     {
-        _view.Update();
-        List<Consumer> batch = Consumers.PeekBatch(_batchMax);
-        Consumer[] expiredConsumers = Consumers.TimedOutConsumers;
+        _view.ApplyWatchedChanges();
+        List<WaitingConsumer> batch = Consumers.PeekOldestWithSameOptions(_claimBatchSizeMax);
+        WaitingConsumer[] expiredConsumers = Consumers.TimedOutConsumers;
         if (batch.Count == 0)
         {
-            _claimer.ReturnLeases();
+            _claimer.ReturnLeasesToPool();
             await _waiterPresenceKey.DeleteAsync().InPlace();
             if (_policy is null)
                 return IdleTimeout;
         }
         _lastUsedAt = _context.TimeProvider.GetTimestamp();
         TimeSpan timeToLive = _policy?.Options.TimeToLive ?? batch[0].ClaimOptions.TimeToLive;
-        TimeSpan? timeUntilSkipsEnd = _policy?.ExpireSkips();
+        TimeSpan? timeUntilSkipsEnd = _policy?.ExpireUnreadableItemSkips();
         if (Interlocked.Exchange(ref _isViewStale, false))
-            await CatchUpAsync(timeToLive).InPlace();
-        (List<ReadyItem> items, TimeSpan? timeUntilStallEnd) = await SelectCandidatesAsync(
+            await CatchUpViewAsync(timeToLive).InPlace();
+        (List<ReadyQueueItem> items, TimeSpan? timeUntilStallEnd) = await SelectCandidatesAsync(
             batch.Count, mayDefer: expiredConsumers.Length == 0).InPlace();
         if (_policy is not null && !_handlerPresenceKey.Exists)
-            await _handlerPresenceKey.WriteAsync(timeToLive, _view.Revision).InPlace();
+            await _handlerPresenceKey.WriteAsync(timeToLive, _view.SyncedRevision).InPlace();
         bool hasReleasedDelayedItems = await _delayedItemReleaser.ReleaseDueItemsAsync(
-            timeToLive, _batchMax, isUrgent: expiredConsumers.Length > 0).InPlace();
+            timeToLive, _claimBatchSizeMax, isUrgent: expiredConsumers.Length > 0).InPlace();
         if (hasReleasedDelayedItems)
             (items, timeUntilStallEnd) = await SelectCandidatesAsync(batch.Count, mayDefer: expiredConsumers.Length == 0).InPlace();
 
@@ -156,7 +157,7 @@ internal sealed class QueueDispatcher
         else if (expiredConsumers.Length > 0)
             await TimeOutConsumersAsync(expiredConsumers, timeToLive).InPlace();
         else if (batch.Count > 0 && !_waiterPresenceKey.Exists)
-            await _waiterPresenceKey.WriteAsync(timeToLive, _view.Revision).InPlace();
+            await _waiterPresenceKey.WriteAsync(timeToLive, _view.SyncedRevision).InPlace();
         else
         {
             await _claimer.ReserveLeasesAsync(Math.Min(batch.Count, IdleLeasesMax), timeToLive).InPlace();
@@ -166,15 +167,17 @@ internal sealed class QueueDispatcher
     }
 
     // A process leaves one item to each process that has waited longer, so that a new item does not cost a transaction in every process. If the first
-    // item stays ready, those processes may have crashed. Each further StallTime then doubles the number of processes that try that item.
-    private async ValueTask<(List<ReadyItem> Items, TimeSpan? StallEnd)> SelectCandidatesAsync(int consumerCount, bool mayDefer)
+    // item stays ready, those processes may have crashed. Each further UnclaimedItemTakeoverDelay then doubles the number of processes that try that
+    // item.
+    private async ValueTask<(List<ReadyQueueItem> Items, TimeSpan? StallEnd)> SelectCandidatesAsync(int consumerCount, bool mayDefer)
     {
-        int waitersAhead = mayDefer && _waiterPresenceKey.Exists && _waiterPresenceKey.Rank >= CompetingProcessesMax
-            ? (int)_waiterPresenceKey.Rank
+        int waitersAhead = mayDefer && _waiterPresenceKey.Exists && _waiterPresenceKey.OlderConsumerCount >= CompetingProcessesMax
+            ? (int)_waiterPresenceKey.OlderConsumerCount
             : 0;
-        int count = Math.Max(1, consumerCount * Math.Min(_claimer.CandidatesPerConsumer, _batchMax));
-        List<ReadyItem> items = await _view.FindReadyItemsAsync(waitersAhead + count, _batchMax, _policy is null ? null : _policy.Accepts).InPlace();
-        if (_view.IsPaused || items.Count == 0)
+        int count = Math.Max(1, consumerCount * Math.Min(_claimer.CandidatesPerConsumer, _claimBatchSizeMax));
+        List<ReadyQueueItem> items = await _view.FindReadyItemsAsync(
+            waitersAhead + count, _claimBatchSizeMax, _policy is null ? null : _policy.Accepts).InPlace();
+        if (_view.IsQueuePaused || items.Count == 0)
             return ([], null);
         if (_policy is not null && items.Find(QueueHandlerPolicy.MayHaveCausedCrash) is { } crashSuspectItem)
             items.RemoveAll(item => item != crashSuspectItem && QueueHandlerPolicy.MayHaveCausedCrash(item));
@@ -182,11 +185,12 @@ internal sealed class QueueDispatcher
             return (items, null);
         if (_firstReadyItem.Id != items[0].Id)
             _firstReadyItem = (items[0].Id, _context.TimeProvider.GetTimestamp());
-        TimeSpan remainingTime = (StallTime * BitOperations.Log2((uint)waitersAhead)) - _context.TimeProvider.GetElapsedTime(_firstReadyItem.Since);
+        TimeSpan remainingTime =
+            (UnclaimedItemTakeoverDelay * BitOperations.Log2((uint)waitersAhead)) - _context.TimeProvider.GetElapsedTime(_firstReadyItem.Since);
         return remainingTime > TimeSpan.Zero ? ([.. items.Skip(waitersAhead)], remainingTime) : ([.. items.Take(count)], null);
     }
 
-    private async ValueTask ClaimAsync(List<Consumer> batch, List<ReadyItem> items)
+    private async ValueTask ClaimAsync(List<WaitingConsumer> batch, List<ReadyQueueItem> items)
     {
         (TimeSpan timeToLive, int? attemptsMax) = batch[0].ClaimOptions;
         if (items.Find(item => item.Attempts?.Count >= attemptsMax) is { } exhaustedItem)
@@ -218,13 +222,13 @@ internal sealed class QueueDispatcher
     }
 
     // A consumer gets null only from a view that is at least as new as its timeout.
-    private async ValueTask TimeOutConsumersAsync(Consumer[] expiredConsumers, TimeSpan timeToLive)
+    private async ValueTask TimeOutConsumersAsync(WaitingConsumer[] expiredConsumers, TimeSpan timeToLive)
     {
-        Consumer[] timedOutConsumers = Array.FindAll(expiredConsumers, static consumer => consumer.HasCurrentView);
+        WaitingConsumer[] timedOutConsumers = Array.FindAll(expiredConsumers, static consumer => consumer.HasViewCaughtUpSinceTimeout);
         if (timedOutConsumers.Length == 0)
         {
-            await CatchUpAsync(timeToLive).InPlace();
-            Array.ForEach(expiredConsumers, static consumer => consumer.HasCurrentView = true);
+            await CatchUpViewAsync(timeToLive).InPlace();
+            Array.ForEach(expiredConsumers, static consumer => consumer.HasViewCaughtUpSinceTimeout = true);
             return;
         }
         if (timedOutConsumers.Length == Consumers.Count)
@@ -233,15 +237,16 @@ internal sealed class QueueDispatcher
     }
 
     // A watch does not report that nothing has changed. So this writes a watched key, and waits until the watch reports that write.
-    private async ValueTask CatchUpAsync(TimeSpan timeToLive)
+    private async ValueTask CatchUpViewAsync(TimeSpan timeToLive)
     {
         RangeResult itemCountResult = await _context.Store.RangeAsync(_keys.Items.AllKeys, new RangeOptions { CountOnly = true }).InPlace();
-        _view.Update();
-        if ((itemCountResult.Count == 0 && _view.Index.ReadyItems.Count == 0) || _view.Revision == 0 || _view.Revision >= itemCountResult.Revision)
+        _view.ApplyWatchedChanges();
+        if ((itemCountResult.Count == 0 && _view.Index.ReadyItems.Count == 0) || _view.SyncedRevision == 0
+            || _view.SyncedRevision >= itemCountResult.Revision)
             return;
         await _waiterPresenceKey.WriteAsync(timeToLive, itemCountResult.Revision).InPlace();
         WaitDeadline deadline = new(_context.TimeProvider, RetryInterval);
-        for (_view.Update(); _view.Revision != 0 && _view.Revision < itemCountResult.Revision; _view.Update())
+        for (_view.ApplyWatchedChanges(); _view.SyncedRevision != 0 && _view.SyncedRevision < itemCountResult.Revision; _view.ApplyWatchedChanges())
         {
             if (deadline.Remaining is { Ticks: > 0 } remainingTime)
                 await _signal.WaitAsync(remainingTime).InPlace();

@@ -5,32 +5,32 @@ namespace RaftKv.Coordination;
 internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
 {
     /// <summary>How long an attempt without a timeout may run before it is reported.</summary>
-    public static readonly TimeSpan OverdueAfter = TimeSpan.FromMinutes(15);
+    public static readonly TimeSpan AttemptOverdueThreshold = TimeSpan.FromMinutes(15);
 
     // When a replica leaves, the unreadable items are tried again, because nobody may be left who can read them. The replica gets time to restart.
     private static readonly TimeSpan RestartGracePeriod = TimeSpan.FromSeconds(30);
 
     // They are also tried this often, because the watch does not report consumers of earlier releases.
-    private static readonly TimeSpan SkipTimeMax = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan UnreadableItemSkipTimeMax = TimeSpan.FromMinutes(5);
 
     private readonly Lock _lock = new();
     private readonly HashSet<string> _skippedItemIds = [];
-    private WaitDeadline? _skipDeadline;
-    private volatile WaitEntry? _crashSuspectClaim;
+    private WaitDeadline? _unreadableRetryDeadline;
+    private volatile WaitQueueEntry? _crashSuspectClaim;
 
     public required TakeOptions Options { get; init; }
 
     public required string ReplicaName { get; init; }
 
-    public required TimeSpan? Timeout { get; init; }
+    public required TimeSpan? AttemptTimeout { get; init; }
 
     /// <summary>Called with an item's ID when the item becomes a dead letter without a delivery.</summary>
-    public required Action<string, AttemptRecord> OnDeadLettered { get; init; }
+    public required Action<string, DeliveryAttemptRecord> OnDeadLettered { get; init; }
 
     /// <summary>Whether an item may have crashed a process. Such items run one at a time, so that a second crash does not affect the rest.</summary>
-    public static bool MayHaveCausedCrash(ReadyItem item) => item.Attempts?.Reason == AttemptRecord.UnfinishedReason;
+    public static bool MayHaveCausedCrash(ReadyQueueItem item) => item.Attempts?.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason;
 
-    public bool Accepts(ReadyItem item)
+    public bool Accepts(ReadyQueueItem item)
     {
         lock (_lock)
             return !_skippedItemIds.Contains(item.Id) && !(MayHaveCausedCrash(item) && _crashSuspectClaim is { ReleasedTask.IsCompleted: false });
@@ -45,25 +45,27 @@ internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
         lock (_lock)
         {
             _skippedItemIds.Add(id);
-            _skipDeadline ??= new WaitDeadline(timeProvider, SkipTimeMax);
+            _unreadableRetryDeadline ??= new WaitDeadline(timeProvider, UnreadableItemSkipTimeMax);
         }
     }
 
     public void OnHandlerLeft()
     {
         lock (_lock)
-            _skipDeadline = _skipDeadline?.Remaining > RestartGracePeriod ? new WaitDeadline(timeProvider, RestartGracePeriod) : _skipDeadline;
+            _unreadableRetryDeadline = _unreadableRetryDeadline?.Remaining > RestartGracePeriod
+                ? new WaitDeadline(timeProvider, RestartGracePeriod)
+                : _unreadableRetryDeadline;
     }
 
     /// <summary>Ends the skips if their time has passed. Otherwise returns the time until they end.</summary>
-    public TimeSpan? ExpireSkips()
+    public TimeSpan? ExpireUnreadableItemSkips()
     {
         lock (_lock)
         {
-            if (_skipDeadline?.Remaining is { Ticks: > 0 } remainingTime)
+            if (_unreadableRetryDeadline?.Remaining is { Ticks: > 0 } remainingTime)
                 return remainingTime;
             _skippedItemIds.Clear();
-            _skipDeadline = null;
+            _unreadableRetryDeadline = null;
             return null;
         }
     }

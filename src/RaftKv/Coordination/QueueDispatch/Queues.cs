@@ -183,7 +183,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item, for example because it was completed.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<bool> CancelAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        CreateEditor(name).CancelAsync(id, cancellationToken);
+        CreateEditor(name).CancelItemAsync(id, cancellationToken);
 
     /// <summary>Deletes an item when an optimistic transaction commits. If the item is completed first, the transaction runs again.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -192,7 +192,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<bool> CancelAsync(OptimisticTransaction transaction, string name, string id) =>
-        CreateEditor(name).CancelAsync(transaction, id);
+        CreateEditor(name).CancelItemAsync(transaction, id);
 
     /// <summary>Creates an operation that deletes an item, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -200,7 +200,7 @@ public sealed class Queues
     /// <returns>A nested transaction, which succeeds if the item exists.</returns>
     /// <exception cref="ArgumentException"><paramref name="id"/> is not the ID of a queue item.</exception>
     public Operation PrepareCancel(string name, string id) =>
-        CreateEditor(name).PrepareCancel(id);
+        CreateEditor(name).CreateCancelItemOperation(id);
 
     /// <summary>Takes the first item that is ready, and waits if there is none.</summary>
     /// <param name="name">The queue's name.</param>
@@ -217,7 +217,7 @@ public sealed class Queues
         WaitOptions waitOptions = options ?? WaitOptions.Default;
         int? attemptsMax = (waitOptions as TakeOptions)?.AttemptsMax;
         CoordinationRules.ValidateOptions(waitOptions);
-        CoordinationRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
+        CoordinationRules.ValidateParticipantCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         WaitDeadline deadline = new(_context.TimeProvider, waitOptions.WaitTimeout);
         while (true)
         {
@@ -225,7 +225,7 @@ public sealed class Queues
             {
                 if (!_consumers.TryAdd(name, consumer = CreateConsumer(name, policy: null)))
                     continue;
-                _ = DispatchAsync(name, consumer);
+                _ = RunDispatcherAsync(name, consumer);
             }
             if (await consumer.TakeAsync(waitOptions, deadline, cancellationToken).InPlace() is (var item, IsClosed: false))
                 return item;
@@ -258,7 +258,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public async ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken = default)
     {
-        QueueActivity activity = await GetActivityAsync(name, cancellationToken).InPlace();
+        QueueConsumerActivity activity = await GetActivityAsync(name, cancellationToken).InPlace();
         await CreateEditor(name).SetPausedAsync(true, cancellationToken).InPlace();
         return !activity.HasLegacyConsumers;
     }
@@ -286,7 +286,7 @@ public sealed class Queues
     public async IAsyncEnumerable<DeadLetter> ListDeadLettersAsync(
         string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        QueueKeys keys = new(name);
+        QueueKeyLayout keys = new(name);
         // Later dead letters are ignored, so that the enumeration ends even while items keep failing.
         long startRevision = 0;
         for (KeyRange? remainingRange = keys.DeadLetters.AllKeys; remainingRange is not null;)
@@ -297,10 +297,11 @@ public sealed class Queues
             foreach (KeyValue record in page.Items)
             {
                 string id = keys.DeadLetters.IdOf(record);
-                if (QueueItemId.IsValid(id) && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
-                    yield return new DeadLetter(id, item.Value, AttemptRecord.Read(record));
+                if (QueueItemIdCodec.IsValid(id)
+                    && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
+                    yield return new DeadLetter(id, item.Value, DeliveryAttemptRecord.Read(record));
             }
-            remainingRange = page.More ? remainingRange.After(page.Items[^1].Key) : null;
+            remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         }
     }
 
@@ -311,7 +312,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was requeued.</exception>
     public ValueTask<bool> RequeueDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, editor => editor.RequeueAsync(id, cancellationToken));
+        MakeReadyAsync(name, editor => editor.RequeueDeadLetterAsync(id, cancellationToken));
 
     /// <summary>Deletes a dead letter permanently.</summary>
     /// <param name="name">The queue's name.</param>
@@ -328,22 +329,22 @@ public sealed class Queues
     /// <returns>The number of requeued items.</returns>
     /// <exception cref="RaftKvException">The call failed. Some items may have been requeued, and you can call it again.</exception>
     public ValueTask<long> RequeueDeadLettersAsync(string name, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, editor => editor.RequeueAllAsync(cancellationToken));
+        MakeReadyAsync(name, editor => editor.RequeueAllDeadLettersAsync(cancellationToken));
 
     /// <summary>Describes a queue's consumers and running items. It reads the claims of all running, delayed and dead items.</summary>
-    internal ValueTask<QueueActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
+    internal ValueTask<QueueConsumerActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
         CreateInspector(name).GetActivityAsync(cancellationToken);
 
     /// <summary>Creates a consumer, whose dispatcher the caller must run.</summary>
-    internal QueueConsumer CreateConsumer(string name, QueueHandlerPolicy? policy) => new(_context, new QueueKeys(name), policy);
+    internal QueueConsumer CreateConsumer(string name, QueueHandlerPolicy? policy) => new(_context, new QueueKeyLayout(name), policy);
 
-    private QueueProducer CreateProducer(string name) => new(_context, new QueueKeys(name));
+    private QueueProducer CreateProducer(string name) => new(_context, new QueueKeyLayout(name));
 
-    private QueueInspector CreateInspector(string name) => new(_context, new QueueKeys(name));
+    private QueueInspector CreateInspector(string name) => new(_context, new QueueKeyLayout(name));
 
-    private QueueEditor CreateEditor(string name) => new(_store, new QueueKeys(name));
+    private QueueEditor CreateEditor(string name) => new(_store, new QueueKeyLayout(name));
 
-    private async Task DispatchAsync(string name, QueueConsumer consumer)
+    private async Task RunDispatcherAsync(string name, QueueConsumer consumer)
     {
         await consumer.Dispatcher.RunAsync().InPlace();
         _consumers.TryRemove(new(name, consumer));

@@ -10,7 +10,7 @@ internal sealed class WakeSignal(IKeyValueStore store, TimeProvider timeProvider
         // The barrier publishes the caller's change before the signal is read. Otherwise the loop could miss both.
         Interlocked.MemoryBarrier();
         if (Volatile.Read(ref _signal) is { Task.IsCompleted: false } signal)
-            InlineCompletion.Complete(store, () => signal.TrySetResult());
+            InlineCompletionRunner.RunAsLibraryThread(store, () => signal.TrySetResult());
     }
 
     /// <param name="timeout">The longest wait, or null for no limit.</param>

@@ -1,4 +1,4 @@
 namespace RaftKv.Coordination;
 
 /// <summary>An item and this process's claim on it.</summary>
-internal sealed record ClaimedItem(ReadyItem Item, WaitEntry Claim);
+internal sealed record ClaimedItem(ReadyQueueItem Item, WaitQueueEntry Claim);

@@ -5,7 +5,7 @@ namespace RaftKv.Coordination;
 /// <summary>An item that has used all its attempts. It is not delivered unless you call <see cref="Queues.RequeueDeadLetterAsync"/>.</summary>
 public sealed class DeadLetter
 {
-    internal DeadLetter(string id, ReadOnlyMemory<byte> value, AttemptRecord record) =>
+    internal DeadLetter(string id, ReadOnlyMemory<byte> value, DeliveryAttemptRecord record) =>
         (Id, Value, Attempts, Reason) = (id, value, record.Count, record.Reason);
 
     /// <summary>Identifies the dead letter within its queue.</summary>

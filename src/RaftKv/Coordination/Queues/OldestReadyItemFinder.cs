@@ -19,57 +19,61 @@ internal sealed class OldestReadyItemFinder(IKeyValueStore store)
     private static readonly RangeOptions BisectionPageOptions = new() { KeysOnly = true, Limit = PageSize / 4 };
 
     // Each queue's first split point. It affects only the speed, not the result. It is kept only for queues with at least a page of claims.
-    private readonly ConcurrentDictionary<string, string> _splitIdByQueue = new();
+    private readonly ConcurrentDictionary<string, string> _firstBisectionIdByQueue = new();
 
-    public async ValueTask<string?> FindAsync(QueueKeys keys, CancellationToken cancellationToken)
+    public async ValueTask<string?> FindAsync(QueueKeyLayout keys, CancellationToken cancellationToken)
     {
-        string? splitId = _splitIdByQueue.GetValueOrDefault(keys.Name);
-        Page[] firstPages = await ReadPagesAsync(
-            keys, Bounds(QueueKeys.KeyFolder.FirstId, splitId, QueueKeys.KeyFolder.EndId), FirstPageOptions, cancellationToken).InPlace();
-        Stack<Page> pages = new(Enumerable.Reverse(firstPages));
+        string? splitId = _firstBisectionIdByQueue.GetValueOrDefault(keys.Name);
+        RangeScanResult[] firstPages = await ReadPagesAsync(
+            keys, SubrangeBoundaryIds(QueueKeyLayout.KeyFolder.IdRangeStart, splitId, QueueKeyLayout.KeyFolder.IdRangeEnd), FirstPageOptions,
+            cancellationToken).InPlace();
+        Stack<RangeScanResult> pages = new(Enumerable.Reverse(firstPages));
         string? readyId = null;
-        while (readyId is null && pages.TryPop(out Page? page))
+        while (readyId is null && pages.TryPop(out RangeScanResult? page))
         {
             readyId = page.FirstReadyId;
             if (readyId is not null || page.LastReadId is not { } lastReadId)
                 continue;
-            Page[] halves = await ReadPagesAsync(
-                keys, Bounds(lastReadId + '\0', MidpointId(lastReadId, page), page.EndId), BisectionPageOptions, cancellationToken).InPlace();
-            foreach (Page half in Enumerable.Reverse(halves))
+            RangeScanResult[] halves = await ReadPagesAsync(
+                keys, SubrangeBoundaryIds(lastReadId + '\0', MidpointId(lastReadId, page), page.EndId), BisectionPageOptions,
+                cancellationToken).InPlace();
+            foreach (RangeScanResult half in Enumerable.Reverse(halves))
                 pages.Push(half);
         }
 
         if (firstPages.Sum(static page => page.ClaimCount) < PageSize)
-            _splitIdByQueue.TryRemove(keys.Name, out _);
+            _firstBisectionIdByQueue.TryRemove(keys.Name, out _);
         else if (string.CompareOrdinal(readyId, splitId) > 0)
-            _splitIdByQueue[keys.Name] = readyId!;
+            _firstBisectionIdByQueue[keys.Name] = readyId!;
         return readyId;
     }
 
-    private static string[] Bounds(string startId, string? splitId, string endId) => splitId is null ? [startId, endId] : [startId, splitId, endId];
+    private static string[] SubrangeBoundaryIds(string startId, string? splitId, string endId) =>
+        splitId is null ? [startId, endId] : [startId, splitId, endId];
 
     // Returns the ID halfway through the unread part of a range, or null if that part cannot be split. It is then read page by page.
-    private static string? MidpointId(string lastReadId, Page page)
+    private static string? MidpointId(string lastReadId, RangeScanResult page)
     {
-        if (!QueueItemId.IsValid(lastReadId))
+        if (!QueueItemIdCodec.IsValid(lastReadId))
             return null;
-        UInt128 low = QueueItemId.PositionOf(lastReadId);
-        UInt128 high = QueueItemId.IsValid(page.EndId) ? QueueItemId.PositionOf(page.EndId) : new UInt128((ulong)page.Revision + 1, 0);
-        return high > low + 1 ? QueueItemId.Create(low + (high - low) / 2, dueAt: null) : null;
+        UInt128 low = QueueItemIdCodec.SortPositionOf(lastReadId);
+        UInt128 high = QueueItemIdCodec.IsValid(page.EndId) ? QueueItemIdCodec.SortPositionOf(page.EndId) : new UInt128((ulong)page.Revision + 1, 0);
+        return high > low + 1 ? QueueItemIdCodec.Create(low + (high - low) / 2, dueAt: null) : null;
     }
 
     // Reads the beginning of each range between two bounds, all at one revision.
-    private async ValueTask<Page[]> ReadPagesAsync(QueueKeys keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
+    private async ValueTask<RangeScanResult[]> ReadPagesAsync(
+        QueueKeyLayout keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
     {
-        QueueKeys.KeyFolder[] folders = [keys.Items, keys.Claims];
+        QueueKeyLayout.KeyFolder[] folders = [keys.Items, keys.Claims];
         Operation[] reads = [.. bounds.Zip(bounds.Skip(1))
             .SelectMany(range => folders.Select(folder => Operation.Range(folder.Between(range.First, range.Second), options)))];
         TransactionResult readResult = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
         return [.. readResult.Results.Cast<RangeResult>().Chunk(folders.Length).Select(
-            (rangeResults, index) => ToPage(keys, rangeResults, bounds[index + 1], readResult.Revision))];
+            (rangeResults, index) => ToScanResult(keys, rangeResults, bounds[index + 1], readResult.Revision))];
     }
 
-    private static Page ToPage(QueueKeys keys, RangeResult[] rangeResults, string endId, long revision)
+    private static RangeScanResult ToScanResult(QueueKeyLayout keys, RangeResult[] rangeResults, string endId, long revision)
     {
         (RangeResult items, RangeResult claims) = (rangeResults[0], rangeResults[1]);
         string[] itemIds = [.. items.Items.Select(keys.Items.IdOf)];
@@ -77,11 +81,12 @@ internal sealed class OldestReadyItemFinder(IKeyValueStore store)
         // Up to this ID, the page has every item and every claim.
         string? lastReadId = new[] { items.More ? itemIds[^1] : null, claims.More ? claimIds[^1] : null }.Min(StringComparer.Ordinal);
         bool isAllClaimed = items.Count == claims.Count && itemIds.SequenceEqual(claimIds);
-        return new Page(itemIds.Except(claimIds).FirstOrDefault(IsCoveredByPage), isAllClaimed ? null : lastReadId, endId, claims.Count, revision);
+        return new RangeScanResult(
+            itemIds.Except(claimIds).FirstOrDefault(IsCoveredByPage), isAllClaimed ? null : lastReadId, endId, claims.Count, revision);
 
-        bool IsCoveredByPage(string id) => (lastReadId is null || string.CompareOrdinal(id, lastReadId) <= 0) && QueueItemId.IsValid(id);
+        bool IsCoveredByPage(string id) => (lastReadId is null || string.CompareOrdinal(id, lastReadId) <= 0) && QueueItemIdCodec.IsValid(id);
     }
 
     // LastReadId is null if the rest of the range, up to End, need not be searched.
-    private sealed record Page(string? FirstReadyId, string? LastReadId, string EndId, long ClaimCount, long Revision);
+    private sealed record RangeScanResult(string? FirstReadyId, string? LastReadId, string EndId, long ClaimCount, long Revision);
 }

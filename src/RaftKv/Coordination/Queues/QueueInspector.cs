@@ -3,11 +3,11 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Reads the state of one queue for operators. It writes nothing, and needs no watch or lease.</summary>
-internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
+internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keys)
 {
     private const int PageSizeMax = 1000;
     private const int ParallelReadsMax = 16;
-    private const int FailingAttemptsMin = 5;
+    private const int FailingItemAttemptThreshold = 5;
 
     private static readonly RangeOptions FirstPageOptions = new() { KeysOnly = true, Limit = 100 };
     private static readonly RangeOptions PageOptions = new() { Limit = 1000 };
@@ -16,13 +16,13 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
 
     public async ValueTask<QueueStatus> GetStatusAsync(OldestReadyItemFinder oldestReadyFinder, CancellationToken cancellationToken)
     {
-        QueueKeys.KeyFolder[] folders = [keys.Items, keys.Claims, keys.DeadLetters];
+        QueueKeyLayout.KeyFolder[] folders = [keys.Items, keys.Claims, keys.DeadLetters];
         Operation[] reads = [.. folders.Select(static folder => Operation.Range(folder.AllKeys, FirstPageOptions)), Operation.Range(keys.PausedKey)];
         TransactionResult result = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-        long[] counts = [.. folders.Zip(result.Results, Count)];
+        long[] counts = [.. folders.Zip(result.Results, CountQueueOwnedKeys)];
         (long itemCount, long claimCount, long deadLetterCount) = (counts[0], counts[1], counts[2]);
         string? oldestReadyId = await oldestReadyFinder.FindAsync(keys, cancellationToken).InPlace();
-        TimeSpan? age = oldestReadyId is null ? TimeSpan.Zero : context.Now - QueueItemId.DueTimeOf(oldestReadyId);
+        TimeSpan? age = oldestReadyId is null ? TimeSpan.Zero : context.Now - QueueItemIdCodec.DueTimeOf(oldestReadyId);
         return new QueueStatus(
             Math.Max(0, itemCount - deadLetterCount), Math.Max(0, itemCount - claimCount), deadLetterCount, age < TimeSpan.Zero ? TimeSpan.Zero : age)
         {
@@ -30,67 +30,67 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
         };
     }
 
-    public async ValueTask<QueueActivity> GetActivityAsync(CancellationToken cancellationToken)
+    public async ValueTask<QueueConsumerActivity> GetActivityAsync(CancellationToken cancellationToken)
     {
         RangeOptions countOnlyOptions = new() { CountOnly = true };
         Transaction readTransaction = Transaction.Always(
-            Operation.Range(keys.Handlers.AllKeys, countOnlyOptions), Operation.Range(keys.WaitingProcesses.AllKeys, countOnlyOptions),
+            Operation.Range(keys.HandlerPresenceKeys.AllKeys, countOnlyOptions), Operation.Range(keys.WaitingProcessKeys.AllKeys, countOnlyOptions),
             Operation.Range(keys.LegacyConsumersRange, PageOptions),
             Operation.Range(keys.Attempts.AllKeys, PageOptions));
         RangeResult[] rangeResults = [.. (await Store.TransactAsync(readTransaction, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
         int legacyConsumerCount = rangeResults[2].Items.Count(LockKeyMatcher.Matches);
-        List<(string Id, ClaimRecord Claim)> runningClaims = await FindClaimsAsync(
+        List<(string Id, QueueItemClaimRecord Claim)> runningClaims = await FindClaimsAsync(
             QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
-        return new QueueActivity(
+        return new QueueConsumerActivity(
             (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count) + legacyConsumerCount, legacyConsumerCount > 0
                 || runningClaims.Any(static entry => entry.Claim.Since is null), runningClaims.Count,
             runningClaims.Count(entry => now > entry.Claim.Until), runningClaims.Min(static entry => entry.Claim.Since),
             rangeResults[3].Items.Count(
-                pair => QueueItemId.IsValid(keys.Attempts.IdOf(pair)) && AttemptRecord.Read(pair).Count >= FailingAttemptsMin));
+                pair => QueueItemIdCodec.IsValid(keys.Attempts.IdOf(pair)) && DeliveryAttemptRecord.Read(pair).Count >= FailingItemAttemptThreshold));
     }
 
     public async ValueTask<QueueItemPage> ListAsync(QueueItemState state, string? after, int limit, CancellationToken cancellationToken)
     {
         if (limit is < 1 or > PageSizeMax)
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"The limit is {limit}, but must be between 1 and 1,000.");
-        if (after is not null && !QueueItemId.IsValid(after))
+        if (after is not null && !QueueItemIdCodec.IsValid(after))
             throw new ArgumentException($"'{after}' is not the ID of a queue item. Pass the previous page's Next, or null.", nameof(after));
-        List<(string Id, ClaimRecord Claim)> matchingClaims = await FindClaimsAsync(state, after, limit + 1, cancellationToken).InPlace();
+        List<(string Id, QueueItemClaimRecord Claim)> matchingClaims = await FindClaimsAsync(state, after, limit + 1, cancellationToken).InPlace();
         List<QueueItemInfo?> items = [];
-        foreach ((string Id, ClaimRecord Claim)[] group in matchingClaims.Take(limit).Chunk(ParallelReadsMax))
-            items.AddRange(await Task.WhenAll(group.Select(entry => DescribeAsync(entry.Id, entry.Claim, cancellationToken))).InPlace());
+        foreach ((string Id, QueueItemClaimRecord Claim)[] group in matchingClaims.Take(limit).Chunk(ParallelReadsMax))
+            items.AddRange(await Task.WhenAll(group.Select(entry => ReadItemInfoAsync(entry.Id, entry.Claim, cancellationToken))).InPlace());
         return new QueueItemPage([.. items.OfType<QueueItemInfo>()], matchingClaims.Count > limit ? matchingClaims[limit - 1].Id : null);
     }
 
     // Subtracts the application's own keys that are on the first page. The count is therefore exact if the whole folder fits on that page.
-    private static long Count(QueueKeys.KeyFolder folder, OperationResult readResult) =>
-        ((RangeResult)readResult).Count - ((RangeResult)readResult).Items.Count(pair => !QueueItemId.IsValid(folder.IdOf(pair)));
+    private static long CountQueueOwnedKeys(QueueKeyLayout.KeyFolder folder, OperationResult readResult) =>
+        ((RangeResult)readResult).Count - ((RangeResult)readResult).Items.Count(pair => !QueueItemIdCodec.IsValid(folder.IdOf(pair)));
 
-    private async ValueTask<List<(string Id, ClaimRecord Claim)>> FindClaimsAsync(
+    private async ValueTask<List<(string Id, QueueItemClaimRecord Claim)>> FindClaimsAsync(
         QueueItemState state, string? afterId, int count, CancellationToken cancellationToken)
     {
-        List<(string Id, ClaimRecord Claim)> matchingClaims = [];
-        KeyRange? remainingRange = afterId is null ? keys.Claims.AllKeys : keys.Claims.Between(afterId + '\0', QueueKeys.KeyFolder.EndId);
+        List<(string Id, QueueItemClaimRecord Claim)> matchingClaims = [];
+        KeyRange? remainingRange = afterId is null ? keys.Claims.AllKeys : keys.Claims.Between(afterId + '\0', QueueKeyLayout.KeyFolder.IdRangeEnd);
         while (remainingRange is not null && matchingClaims.Count < count)
         {
             RangeResult page = await Store.RangeAsync(remainingRange, PageOptions, cancellationToken).InPlace();
-            matchingClaims.AddRange(page.Items.Select(pair => (Id: keys.Claims.IdOf(pair), Claim: ClaimRecord.Read(pair)))
-                .Where(entry => entry.Claim.State == state && QueueItemId.IsValid(entry.Id)));
-            remainingRange = page.More ? remainingRange.After(page.Items[^1].Key) : null;
+            matchingClaims.AddRange(page.Items.Select(pair => (Id: keys.Claims.IdOf(pair), Claim: QueueItemClaimRecord.Read(pair)))
+                .Where(entry => entry.Claim.State == state && QueueItemIdCodec.IsValid(entry.Id)));
+            remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         }
         return matchingClaims;
     }
 
     // Returns null if the item was completed or deleted meanwhile.
-    private async Task<QueueItemInfo?> DescribeAsync(string id, ClaimRecord claim, CancellationToken cancellationToken)
+    private async Task<QueueItemInfo?> ReadItemInfoAsync(string id, QueueItemClaimRecord claim, CancellationToken cancellationToken)
     {
-        QueueKeys.KeyFolder recordFolder = claim.State == QueueItemState.Dead ? keys.DeadLetters : keys.Attempts;
+        QueueKeyLayout.KeyFolder recordFolder = claim.State == QueueItemState.Dead ? keys.DeadLetters : keys.Attempts;
         Transaction readTransaction = Transaction.Always(
             Operation.Range(keys.Items.SingleKeyRange(id)), Operation.Range(recordFolder.SingleKeyRange(id)));
         return (await Store.TransactAsync(readTransaction, cancellationToken).InPlace())
             .Results is [RangeResult { Items: [var item] }, RangeResult record]
-            ? new QueueItemInfo(id, item.Value, claim, AttemptRecord.Read(record.Items.SingleOrDefault()), context.Now)
+            ? new QueueItemInfo(id, item.Value, claim, DeliveryAttemptRecord.Read(record.Items.SingleOrDefault()), context.Now)
             : null;
     }
 }

@@ -9,14 +9,15 @@ namespace RaftKv.Coordination;
 public sealed class QueueItem : Hold
 {
     private readonly QueueContext _context;
-    private readonly QueueKeys _keys;
-    private readonly AttemptRecord _previousAttempts;
+    private readonly QueueKeyLayout _keys;
+    private readonly DeliveryAttemptRecord _previousAttempts;
 
-    internal QueueItem(QueueContext context, QueueKeys keys, ClaimedItem claimed, ReadOnlyMemory<byte> value, int? attemptsMax)
+    internal QueueItem(QueueContext context, QueueKeyLayout keys, ClaimedItem claimed, ReadOnlyMemory<byte> value, int? attemptsMax)
         : base(claimed.Claim)
     {
         (_context, _keys, _previousAttempts, Id, Value) = (context, keys, claimed.Item.Attempts!.Value, claimed.Item.Id, value);
-        (Attempt, PreviousReason) = (_previousAttempts.Next().Count, _previousAttempts.Reason == AttemptRecord.UnfinishedReason
+        (Attempt, PreviousReason) = (_previousAttempts.ForNextAttempt()
+            .Count, _previousAttempts.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason
             ? null
             : _previousAttempts.Reason);
         IsLastAttempt = Attempt >= attemptsMax;
@@ -48,7 +49,7 @@ public sealed class QueueItem : Hold
     internal string? TraceContext { get; init; }
 
     /// <summary>A write that is committed when the item is given back.</summary>
-    internal Operation? WriteOnReturn { get; set; }
+    internal Operation? ExtraWriteOnRequeue { get; set; }
 
     /// <summary>Marks the item as processed, and removes it from the queue.</summary>
     /// <param name="results">Operations that run in the same transaction as the removal, so that they take effect exactly once.</param>
@@ -78,11 +79,14 @@ public sealed class QueueItem : Hold
                 "The transaction must not have an Else branch, because a false condition writes nothing. If you need an Else branch, wrap the "
                 + "transaction in Operation.Nested.", nameof(transaction));
         }
-        Operation[] deleteOperations = [_keys.Items.Delete(Id), _keys.Claims.Delete(Id), _keys.DeleteAttemptRecordsOperation(Id)];
+        Operation[] deleteOperations =
+            [_keys.Items.CreateDeleteOperation(Id), _keys.Claims.CreateDeleteOperation(Id), _keys.DeleteAttemptRecordsOperation(Id)];
         Transaction completionTransaction = new(transaction.Compares, [.. deleteOperations, .. transaction.Success], []);
         bool freesSpace = completionTransaction.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
         return EndClaimAsync(
-            completionTransaction, freesSpace ? SpaceReserveUse.FreesSpace : SpaceReserveUse.CleanupStep, completesItem: true, cancellationToken);
+            completionTransaction, freesSpace
+                ? ReservedSpaceAccessReason.FreesSpace
+                : ReservedSpaceAccessReason.CleanupStep, completesItem: true, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -96,39 +100,42 @@ public sealed class QueueItem : Hold
     /// </exception>
     public async ValueTask AbandonAsync(TimeSpan delay = default, string? reason = null, CancellationToken cancellationToken = default)
     {
-        QueueKeys.CheckDelay(delay);
-        AttemptRecord record = new(Attempt, reason);
+        QueueKeyLayout.ValidateDelay(delay);
+        DeliveryAttemptRecord record = new(Attempt, reason);
         await (IsLastAttempt
             ? EndClaimAsync(
-                Transaction.Always(_keys.DeadLetterOperations(Id, record, _context.Now)), SpaceReserveUse.CleanupStep, completesItem: false,
+                Transaction.Always(_keys.DeadLetterOperations(Id, record, _context.Now)), ReservedSpaceAccessReason.CleanupStep, completesItem: false,
                 cancellationToken)
             : RequeueAsync(record, delay, cancellationToken)).InPlace();
     }
 
     /// <summary>Gives back an item that was not processed, without counting the attempt.</summary>
-    internal async ValueTask ReturnAsync(TimeSpan delay = default, string? reason = null) =>
+    internal async ValueTask RequeueUnprocessedAsync(TimeSpan delay = default, string? reason = null) =>
         await RequeueAsync(_previousAttempts with { Reason = reason ?? _previousAttempts.Reason }, delay, CancellationToken.None).InPlace();
 
-    private ValueTask<bool> RequeueAsync(AttemptRecord record, TimeSpan delay, CancellationToken cancellationToken)
+    private ValueTask<bool> RequeueAsync(DeliveryAttemptRecord record, TimeSpan delay, CancellationToken cancellationToken)
     {
         Transaction writes = Transaction.Always(
-            record == default ? _keys.Attempts.Delete(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Encode()),
-            delay > TimeSpan.Zero ? _keys.DelayOperation(Id, _context.Now, delay) : _keys.Claims.Delete(Id));
+            record == default ? _keys.Attempts.CreateDeleteOperation(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Encode()),
+            delay > TimeSpan.Zero ? _keys.OperationToDelayItem(Id, _context.Now, delay) : _keys.Claims.CreateDeleteOperation(Id));
         return EndClaimAsync(
-            WriteOnReturn is null ? writes : writes.Then(WriteOnReturn), SpaceReserveUse.CleanupStep, completesItem: false, cancellationToken);
+            ExtraWriteOnRequeue is null
+                ? writes
+                : writes.Then(ExtraWriteOnRequeue), ReservedSpaceAccessReason.CleanupStep, completesItem: false, cancellationToken);
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
     private async ValueTask<bool> EndClaimAsync(
-        Transaction transaction, SpaceReserveUse reserveUse, bool completesItem, CancellationToken cancellationToken)
+        Transaction transaction, ReservedSpaceAccessReason reserveUse, bool completesItem, CancellationToken cancellationToken)
     {
-        using SpaceReserveScope reserveScope = new(reserveUse);
+        using ReservedSpaceAccessScope reserveScope = new(reserveUse);
         KeyLossMonitor monitor = WaitEntry.Lease.Monitor!;
-        monitor.ExpectsDeletion = true;
+        monitor.IsHolderDeletingKey = true;
         try
         {
             // Merge the conditions instead of nesting the transaction. Nesting would reduce the caller's share of TransactionOperationsMax.
-            Transaction guardedTransaction = Transaction.When([Guard, WaitEntry.LeaseGuard, .. transaction.Compares]).Then(transaction.Success);
+            Transaction guardedTransaction = Transaction.When([Guard, WaitEntry.KeyHasLeaseCondition, .. transaction.Compares])
+                .Then(transaction.Success);
             if (await WaitEntry.Store.TryCommitAsync(guardedTransaction, cancellationToken).InPlace() is { Succeeded: false })
             {
                 // This throws if the item is no longer held. Otherwise one of the caller's conditions was false.
@@ -141,7 +148,7 @@ public sealed class QueueItem : Hold
         }
         finally
         {
-            monitor.ExpectsDeletion = false;
+            monitor.IsHolderDeletingKey = false;
         }
     }
 }

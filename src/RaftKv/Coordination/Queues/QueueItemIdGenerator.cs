@@ -14,13 +14,13 @@ internal sealed class QueueItemIdGenerator(IKeyValueStore store)
     /// <param name="dueAt">When the item was first due.</param>
     public string NextId(long revision, DateTimeOffset? dueAt)
     {
-        long random = StoreEnvironment.NextRandom(store);
+        long random = UnderlyingStoreAccessor.NextRandom(store);
         lock (_lock)
         {
             _lastPosition = (ulong)revision > _lastPosition >> 64
                 ? new UInt128((ulong)revision, (ulong)(random & long.MaxValue))
                 : _lastPosition + 1 + (ulong)(random & RandomIncrementMask);
-            return QueueItemId.Create(_lastPosition, dueAt);
+            return QueueItemIdCodec.Create(_lastPosition, dueAt);
         }
     }
 }

@@ -5,9 +5,9 @@ namespace RaftKv.Coordination;
 /// <summary>Describes a queue item that is running, delayed or a dead letter.</summary>
 public sealed class QueueItemInfo
 {
-    private readonly ClaimRecord _claim;
+    private readonly QueueItemClaimRecord _claim;
 
-    internal QueueItemInfo(string id, ReadOnlyMemory<byte> value, ClaimRecord claim, AttemptRecord record, DateTimeOffset now)
+    internal QueueItemInfo(string id, ReadOnlyMemory<byte> value, QueueItemClaimRecord claim, DeliveryAttemptRecord record, DateTimeOffset now)
     {
         (Id, Value, _claim, Attempts, Reason) = (id, value, claim, record.Count, record.Reason);
         IsOverdue = State == QueueItemState.Running && now > claim.Until;
@@ -38,7 +38,8 @@ public sealed class QueueItemInfo
     public DateTimeOffset? Since => _claim.Since;
 
     /// <summary>When a delayed item is due. Null in the other states, and for a retry that an earlier release has delayed.</summary>
-    public DateTimeOffset? DueTime => State != QueueItemState.Delayed ? null : _claim.Until ?? (Attempts == 0 ? QueueItemId.DueTimeOf(Id) : null);
+    public DateTimeOffset? DueTime =>
+        State != QueueItemState.Delayed ? null : _claim.Until ?? (Attempts == 0 ? QueueItemIdCodec.DueTimeOf(Id) : null);
 
     /// <summary>Whether the attempt has run for longer than its handler's timeout, or for more than 15 minutes if there is no timeout.</summary>
     public bool IsOverdue { get; }

@@ -5,9 +5,9 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Adds items to one queue, directly or as part of the caller's transaction.</summary>
-internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
+internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keys)
 {
-    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+    private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
     // A claim for a date outlasts the date, so that a consumer of an earlier release is not early if the producer's clock is slightly ahead.
     private static readonly TimeSpan ClockSkewMargin = TimeSpan.FromSeconds(5);
@@ -17,12 +17,12 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
         using Activity? span = QueueTracing.StartSendSpan(keys.Name);
         try
         {
-            NewItem item = await CreateAsync(value, dueTime, span, cancellationToken).InPlace();
+            NewItemWrites item = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
             try
             {
                 await WriteAsync(item.AllWrites, cancellationToken).InPlace();
             }
-            catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.RequestTooLarge && item.TracePut is not null)
+            catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.RequestTooLarge && item.TraceContextPut is not null)
             {
                 // Tracing must not lower the maximum size of an item.
                 await WriteAsync(item.Writes, cancellationToken).InPlace();
@@ -41,11 +41,11 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         using Activity? span = QueueTracing.StartCreateSpan(keys.Name);
-        NewItem item = await CreateAsync(value, dueTime, span, cancellationToken).InPlace();
+        NewItemWrites item = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
         foreach (PutOperation put in item.Writes.Cast<PutOperation>())
             transaction.Write(Encoding.UTF8.GetString(put.Key.Span), put.Value.ToArray(), new PutOptions { TimeToLive = put.TimeToLive });
-        if (item.TracePut is PutOperation tracePut)
-            transaction.AddOptionalPut(tracePut);
+        if (item.TraceContextPut is PutOperation tracePut)
+            transaction.AddBestEffortPut(tracePut);
         return item.Id;
     }
 
@@ -53,9 +53,9 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
         ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         using Activity? span = QueueTracing.StartCreateSpan(keys.Name);
-        NewItem item = await CreateAsync(value, dueTime, span, cancellationToken).InPlace();
+        NewItemWrites item = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
         Operation untracedWrite = item.Writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(item.Writes));
-        return (item.Id, item.TracePut is null
+        return (item.Id, item.TraceContextPut is null
             ? untracedWrite
             : new TransactionOperation(Transaction.Always(item.AllWrites)) { WithoutOptionalWrites = untracedWrite });
     }
@@ -68,33 +68,36 @@ internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
             await context.Store.TryCommitAsync(Transaction.Always(writes), cancellationToken).InPlace();
     }
 
-    private async ValueTask<NewItem> CreateAsync(
+    private async ValueTask<NewItemWrites> BuildItemWritesAsync(
         ReadOnlyMemory<byte> value, QueueDueTime? dueTime, Activity? span, CancellationToken cancellationToken)
     {
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
-        QueueKeys.CheckDelay(delay);
-        RangeResult revisionProbe = await context.Store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
+        QueueKeyLayout.ValidateDelay(delay);
+        RangeResult revisionProbe = await context.Store.RangeAsync(KeyRange.Single(keys.Name), CountOnlyOptions, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
         string id = context.IdGenerator.NextId(revisionProbe.Revision, dueTime?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
         Operation[] delayWrites = dueTime?.Date is not null
             ? DelayUntilDateOperations(id, now, delay)
-            : delay > TimeSpan.Zero ? [keys.DelayOperation(id, now, delay)] : [];
-        span?.SetTag(QueueTracing.IdTag, id);
-        Operation? tracePut = span is null ? null : Operation.Put(keys.Attempts.Key(id + QueueKeys.TraceSuffix), QueueTracing.Encode(span));
-        return new NewItem(id, [Operation.Put(keys.Items.Key(id), value), .. delayWrites], tracePut);
+            : delay > TimeSpan.Zero ? [keys.OperationToDelayItem(id, now, delay)] : [];
+        span?.SetTag(QueueTracing.MessageIdTag, id);
+        Operation? tracePut = span is null
+            ? null
+            : Operation.Put(keys.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), QueueTracing.Encode(span));
+        return new NewItemWrites(id, [Operation.Put(keys.Items.Key(id), value), .. delayWrites], tracePut);
     }
 
     private Operation[] DelayUntilDateOperations(string id, DateTimeOffset now, TimeSpan delay) =>
     [
         Operation.Put(
-            keys.Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, QueueItemId.DueTimeOf(id), ClaimRecord.AbsoluteDateMarker).Encode(),
+            keys.Claims.Key(id),
+            new QueueItemClaimRecord(QueueItemState.Delayed, now, QueueItemIdCodec.DueTimeOf(id), QueueItemClaimRecord.AbsoluteDateMarker).Encode(),
             new PutOptions { TimeToLive = delay + ClockSkewMargin }),
-        Operation.Put(keys.Attempts.Key(id + QueueKeys.DateSuffix), default),
+        Operation.Put(keys.Attempts.Key(id + QueueKeyLayout.DueDateKeySuffix), default),
     ];
 
-    private sealed record NewItem(string Id, Operation[] Writes, Operation? TracePut)
+    private sealed record NewItemWrites(string Id, Operation[] Writes, Operation? TraceContextPut)
     {
-        public Operation[] AllWrites => TracePut is null ? Writes : [.. Writes, TracePut];
+        public Operation[] AllWrites => TraceContextPut is null ? Writes : [.. Writes, TraceContextPut];
     }
 }

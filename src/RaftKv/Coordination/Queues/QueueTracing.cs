@@ -6,9 +6,9 @@ namespace RaftKv.Coordination;
 /// <summary>The spans of producers and handlers, which follow OpenTelemetry's conventions for messaging.</summary>
 internal static class QueueTracing
 {
-    public const string IdTag = "messaging.message.id";
+    public const string MessageIdTag = "messaging.message.id";
 
-    private static readonly ActivitySource Source = new(NodeMetrics.Name);
+    private static readonly ActivitySource Source = new(NodeMetrics.MeterName);
 
     public static bool HasListeners => Source.HasListeners();
 
@@ -24,7 +24,7 @@ internal static class QueueTracing
             && ActivityContext.TryParse(traceParent, traceState.Length == 0 ? null : traceState, isRemote: true, out ActivityContext parsedContext)
                 ? parsedContext
                 : default;
-        return StartSpan("process", queueName, ActivityKind.Consumer, producerContext)?.SetTag(IdTag, item.Id)
+        return StartSpan("process", queueName, ActivityKind.Consumer, producerContext)?.SetTag(MessageIdTag, item.Id)
             .SetTag("raftkv.queue.attempt", item.Attempt);
     }
 

@@ -7,14 +7,14 @@ namespace RaftKv.Coordination;
 [SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
 public sealed class ServiceRegistration : IAsyncDisposable
 {
-    private readonly WaitQueue _waitQueue;
+    private readonly DistributedWaitQueue _waitQueue;
     private readonly ReadOnlyMemory<byte> _value;
     private readonly TimeSpan _timeToLive;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _stopping = new();
     private Task _renewalLoop = Task.CompletedTask;
 
-    internal ServiceRegistration(WaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
+    internal ServiceRegistration(DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
         (_waitQueue, _value, _timeToLive, _time) = (waitQueue, value, timeToLive, time);
 
     /// <summary>Unregisters the instance.</summary>
@@ -30,22 +30,23 @@ public sealed class ServiceRegistration : IAsyncDisposable
     internal async ValueTask StartAsync(CancellationToken cancellationToken) =>
         _renewalLoop = KeepRegisteredAsync(await RegisterAsync(cancellationToken).InPlace());
 
-    private async ValueTask<WaitEntry> RegisterAsync(CancellationToken cancellationToken)
+    private async ValueTask<WaitQueueEntry> RegisterAsync(CancellationToken cancellationToken)
     {
         WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
-        return (await _waitQueue.WaitAsync(AcquisitionRule.Unlimited, _value, _timeToLive, noDeadline, cancellationToken).InPlace()).WaitEntry!;
+        return (await _waitQueue.WaitToAcquireAsync(AcquisitionRule.Unlimited, _value, _timeToLive, noDeadline, cancellationToken).InPlace())
+            .WaitEntry!;
     }
 
-    private async Task KeepRegisteredAsync(WaitEntry entry)
+    private async Task KeepRegisteredAsync(WaitQueueEntry entry)
     {
         TraceSuppressor.Suppress();
         try
         {
             while (true)
             {
-                await WaitForLossAsync(entry).InPlace();
+                await WaitForRegistrationLossAsync(entry).InPlace();
                 await entry.ReleaseAsync().InPlace();
-                entry = await CoordinationRules.RetryAsync(() => RegisterAsync(_stopping.Token), _time, _stopping.Token).InPlace();
+                entry = await CoordinationRules.RetryTransientFailuresAsync(() => RegisterAsync(_stopping.Token), _time, _stopping.Token).InPlace();
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -59,10 +60,11 @@ public sealed class ServiceRegistration : IAsyncDisposable
         }
     }
 
-    private async ValueTask WaitForLossAsync(WaitEntry entry)
+    private async ValueTask WaitForRegistrationLossAsync(WaitQueueEntry entry)
     {
-        entry.StartMonitoring();
-        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(entry.Lease.EndedToken, _stopping.Token);
+        entry.StartKeyLossMonitor();
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(
+            entry.Lease.InternalLostToken, _stopping.Token);
         TaskCompletionSource endedSignal = new();
         using CancellationTokenRegistration registration = linkedCancellation.Token.UnsafeRegister(
             static endedSignal => ((TaskCompletionSource)endedSignal!).TrySetResult(), endedSignal);

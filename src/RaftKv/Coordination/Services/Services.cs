@@ -8,9 +8,9 @@ public sealed class Services
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly RestoredLeaseVerifier _restoredLeaseVerifier;
-    private readonly Func<string, WaitQueue> _createWaitQueue;
+    private readonly Func<string, DistributedWaitQueue> _createWaitQueue;
 
-    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeaseVerifier restoredLeases, Func<string, WaitQueue> waitQueue) =>
+    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeaseVerifier restoredLeases, Func<string, DistributedWaitQueue> waitQueue) =>
         (_store, _time, _restoredLeaseVerifier, _createWaitQueue) = (store, time, restoredLeases, waitQueue);
 
     /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
@@ -45,21 +45,22 @@ public sealed class Services
         ObserveAsync(WaitQueueOf(name), cancellationToken);
 
     /// <summary>Registers an instance once, for a caller that must know when the registration is lost.</summary>
-    internal async ValueTask<WaitEntry> RegisterOnceAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    internal async ValueTask<WaitQueueEntry> RegisterOnceAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
         WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
-        WaitQueue waitQueue = WaitQueueOf(name);
-        return (await waitQueue.WaitAsync(AcquisitionRule.Unlimited, value, HoldOptions.Default.TimeToLive, noDeadline, cancellationToken).InPlace())
+        DistributedWaitQueue waitQueue = WaitQueueOf(name);
+        return (await waitQueue.WaitToAcquireAsync(
+            AcquisitionRule.Unlimited, value, HoldOptions.Default.TimeToLive, noDeadline, cancellationToken).InPlace())
             .WaitEntry!;
     }
 
     // Resumes on the thread pool, because the caller's code follows each await.
     private async IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(
-        WaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
+        DistributedWaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         while (true)
         {
-            (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryAsync(
+            (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
                 () => ReadInstancesAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
             yield return instances;
             await KeyChangeWaiter.WaitForChangeAsync(_store, waitQueue.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
@@ -67,19 +68,19 @@ public sealed class Services
     }
 
     private async ValueTask<(IReadOnlyList<ServiceInstance> Instances, long Revision)> ReadInstancesAsync(
-        WaitQueue waitQueue, CancellationToken cancellationToken)
+        DistributedWaitQueue waitQueue, CancellationToken cancellationToken)
     {
         while (true)
         {
             RangeResult rangeResult = await _store.RangeAsync(
                 waitQueue.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
-            KeyValue[] instances = [.. rangeResult.Items.Where(waitQueue.IsContender)];
-            if (await _restoredLeaseVerifier.ConfirmAsync(instances, rangeResult.Revision, cancellationToken).InPlace())
+            KeyValue[] instances = [.. rangeResult.Items.Where(waitQueue.IsWaiterOrHolderKey)];
+            if (await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync(instances, rangeResult.Revision, cancellationToken).InPlace())
                 return ([.. instances.Select(pair => new ServiceInstance(pair))], rangeResult.Revision);
         }
     }
 
-    private WaitQueue WaitQueueOf(string name)
+    private DistributedWaitQueue WaitQueueOf(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         return _createWaitQueue(name);

@@ -15,7 +15,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <summary>The latest values, all from the same revision.</summary>
     /// <exception cref="RaftKvException">The watch failed permanently, so the view can no longer be updated.</exception>
     /// <exception cref="ObjectDisposedException">The view or its store was closed.</exception>
-    public PrefixSnapshot<T> Current => _rangeCache.EndReason is { } endReason ? throw endReason : _rangeCache.Current;
+    public PrefixSnapshot<T> Current => _rangeCache.WatchEndReason is { } endReason ? throw endReason : _rangeCache.Current;
 
     /// <summary>Yields the current values, and then the values after each change. Changes in quick succession may be combined.</summary>
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
@@ -23,7 +23,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     public async IAsyncEnumerable<PrefixSnapshot<T>> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         long lastChangeRevision = -1;
-        await foreach (PrefixSnapshot<T> snapshot in _rangeCache.FollowAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (PrefixSnapshot<T> snapshot in _rangeCache.StreamSnapshotsAsync(cancellationToken).ConfigureAwait(false))
         {
             if (snapshot.LastChangeRevision != lastChangeRevision)
                 yield return snapshot;
@@ -38,7 +38,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
     public async Task<PrefixSnapshot<T>> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
-        await _rangeCache.FollowAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).InPlace();
+        await _rangeCache.StreamSnapshotsAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).InPlace();
 
     /// <summary>Stops updating the view.</summary>
     public ValueTask DisposeAsync() => _rangeCache.StopAsync();

@@ -6,13 +6,13 @@ internal abstract class AcquisitionRule
     private static readonly byte[] SharedLockMarker = "shared"u8.ToArray();
 
     /// <summary>One holder at a time, in arrival order.</summary>
-    public static AcquisitionRule Exclusive { get; } = new ExclusiveRule();
+    public static AcquisitionRule Exclusive { get; } = new ExclusiveLockRule();
 
     /// <summary>Any number of holders with this rule, unless an older key belongs to a caller with another rule.</summary>
     public static AcquisitionRule Shared { get; } = new SharedLockRule();
 
     /// <summary>Any number of holders, without waiting.</summary>
-    public static AcquisitionRule Unlimited { get; } = new UnlimitedRule();
+    public static AcquisitionRule Unlimited { get; } = new UnlimitedHoldersRule();
 
     /// <summary>The value of a caller's key. Clients that do not know the value treat the caller as exclusive.</summary>
     public virtual ReadOnlyMemory<byte> WaiterKeyValue => default;
@@ -21,13 +21,13 @@ internal abstract class AcquisitionRule
     public virtual string KeyPrefix => "";
 
     /// <summary>Whether the rule needs the values of the older keys.</summary>
-    public virtual bool ReadsValues => false;
+    public virtual bool NeedsPredecessorValues => false;
 
-    /// <summary>How many older keys usually suffice for <see cref="HasEnoughPredecessors"/>.</summary>
-    public virtual int PageSize => 1;
+    /// <summary>How many older keys usually suffice for <see cref="CanDecideFromPredecessors"/>.</summary>
+    public virtual int PredecessorPageSize => 1;
 
     /// <summary>A limited number of holders, in arrival order.</summary>
-    public static AcquisitionRule Limited(int countMax) => new LimitedRule(countMax);
+    public static AcquisitionRule WithHolderLimit(int countMax) => new LimitedHoldersRule(countMax);
 
     /// <summary>Whether a new caller may proceed without reading the wait queue, given its length including that caller.</summary>
     public abstract bool AdmitsImmediately(long count);
@@ -35,7 +35,7 @@ internal abstract class AcquisitionRule
     /// <summary>
     /// Whether the newest of the older keys determine the result of <see cref="ChangeToAwait"/>, so that the rest need not be read.
     /// </summary>
-    public virtual bool HasEnoughPredecessors(IReadOnlyList<KeyValue> predecessors) => predecessors.Count >= PageSize;
+    public virtual bool CanDecideFromPredecessors(IReadOnlyList<KeyValue> predecessors) => predecessors.Count >= PredecessorPageSize;
 
     /// <summary>Whether a caller that may proceed after reading the queue must first rewrite its key, as a signal to later callers.</summary>
     public virtual bool MustSignalSuccessor => false;
@@ -43,24 +43,24 @@ internal abstract class AcquisitionRule
     /// <summary>The change to wait for, or null if the caller may proceed.</summary>
     /// <param name="queueRange">The range of the wait queue.</param>
     /// <param name="predecessors">The older keys, newest first.</param>
-    public abstract AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors);
+    public abstract AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors);
 
     /// <summary>A change to wait for, and the key that blocks the caller.</summary>
-    internal sealed record AwaitedChange(KeyRange Keys, bool OnlyDeletes, KeyValue Blocker)
+    internal sealed record AwaitedKeyChange(KeyRange Keys, bool OnlyDeletes, KeyValue Blocker)
     {
         /// <summary>Whether the caller waits only for the deletion of that key.</summary>
         public bool IsSingleKeyDeletion => OnlyDeletes && Keys.IsSingle;
     }
 
-    private static AwaitedChange? UntilDeleted(KeyValue? blocker) =>
-        blocker is null ? null : new AwaitedChange(KeyRange.Single(blocker.Key), OnlyDeletes: true, blocker);
+    private static AwaitedKeyChange? UntilDeleted(KeyValue? blocker) =>
+        blocker is null ? null : new AwaitedKeyChange(KeyRange.Single(blocker.Key), OnlyDeletes: true, blocker);
 
-    private sealed class ExclusiveRule : AcquisitionRule
+    private sealed class ExclusiveLockRule : AcquisitionRule
     {
         public override bool AdmitsImmediately(long count) => count == 1;
 
         // The predecessor may give up while older keys remain, so the wait queue is read again after its deletion.
-        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
+        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
             UntilDeleted(predecessors.Count == 0 ? null : predecessors[0]);
     }
 
@@ -73,28 +73,28 @@ internal abstract class AcquisitionRule
         // Every release ignores leading zeros in a lease ID. An ID that another client has padded to 16 digits has fewer.
         public override string KeyPrefix => "0000000000000000";
 
-        public override bool ReadsValues => true;
+        public override bool NeedsPredecessorValues => true;
 
         public override bool AdmitsImmediately(long count) => count == 1;
 
-        public override bool HasEnoughPredecessors(IReadOnlyList<KeyValue> predecessors) => predecessors.Any(IsExclusive);
+        public override bool CanDecideFromPredecessors(IReadOnlyList<KeyValue> predecessors) => predecessors.Any(IsExclusive);
 
-        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
+        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
             UntilDeleted(predecessors.FirstOrDefault(IsExclusive));
 
         private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedLockMarker);
     }
 
-    private sealed class UnlimitedRule : AcquisitionRule
+    private sealed class UnlimitedHoldersRule : AcquisitionRule
     {
         public override bool AdmitsImmediately(long count) => true;
 
-        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) => null;
+        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) => null;
     }
 
-    private sealed class LimitedRule(int countMax) : AcquisitionRule
+    private sealed class LimitedHoldersRule(int countMax) : AcquisitionRule
     {
-        public override int PageSize => (int)Math.Min(int.MaxValue, countMax + 1L);
+        public override int PredecessorPageSize => (int)Math.Min(int.MaxValue, countMax + 1L);
 
         public override bool AdmitsImmediately(long count) => count <= countMax;
 
@@ -102,9 +102,9 @@ internal abstract class AcquisitionRule
 
         // Any holder may leave first, so the first waiter watches the whole queue. Each later waiter watches only its predecessor's key, which the
         // predecessor rewrites when it acquires a slot.
-        public override AwaitedChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
+        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
             predecessors.Count < countMax ? null
-            : predecessors.Count == countMax ? new AwaitedChange(queueRange, OnlyDeletes: true, predecessors[0])
-            : new AwaitedChange(KeyRange.Single(predecessors[0].Key), OnlyDeletes: false, predecessors[0]);
+            : predecessors.Count == countMax ? new AwaitedKeyChange(queueRange, OnlyDeletes: true, predecessors[0])
+            : new AwaitedKeyChange(KeyRange.Single(predecessors[0].Key), OnlyDeletes: false, predecessors[0]);
     }
 }

@@ -26,7 +26,7 @@ internal static class CoordinationRules
 
     /// <summary>Checks a number of holders or participants.</summary>
     /// <exception cref="InvalidRequestException">The count is less than 1.</exception>
-    public static void CheckCount(int count, string optionName)
+    public static void ValidateParticipantCount(int count, string optionName)
     {
         if (count < 1)
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"{optionName} is {count}, but must be 1 or more.");
@@ -52,7 +52,8 @@ internal static class CoordinationRules
     };
 
     /// <summary>Retries a request after a delay, for as long as it fails with a transient error.</summary>
-    public static async ValueTask<T> RetryAsync<T>(Func<ValueTask<T>> request, TimeProvider time, CancellationToken cancellationToken)
+    public static async ValueTask<T> RetryTransientFailuresAsync<T>(
+        Func<ValueTask<T>> request, TimeProvider time, CancellationToken cancellationToken)
     {
         while (true)
         {

@@ -6,8 +6,8 @@ namespace RaftKv.Coordination;
 [SuppressMessage("Design", "CA1001", Justification = "Sources without timers hold nothing, and tokens are looked at later.")]
 internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLive, long sentAt, TimeProvider time)
 {
-    private readonly CancellationTokenSource _endedSource = new();
-    private readonly CancellationTokenSource _lostSource = new();
+    private readonly CancellationTokenSource _internalLostSource = new();
+    private readonly CancellationTokenSource _holderLostSource = new();
     private long _renewalSentAt = sentAt;
 
     public long Id => id;
@@ -24,15 +24,15 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     public KeyLossMonitor? Monitor { get; set; }
 
     /// <summary>Canceled when the hold ends, for waits inside the library. Callbacks run inline.</summary>
-    public CancellationToken EndedToken => _endedSource.Token;
+    public CancellationToken InternalLostToken => _internalLostSource.Token;
 
     /// <summary>Canceled when the hold ends, for the holder. The token changes immediately, and callbacks run on the thread pool.</summary>
-    public CancellationToken LostToken => _lostSource.Token;
+    public CancellationToken HolderLostToken => _holderLostSource.Token;
 
     /// <summary>
     /// Whether the lease cannot have expired yet. A tenth of the time to live is reserved for clock drift and for notifying the holder.
     /// </summary>
-    public bool IsAlive => TimeSinceRenewal < timeToLive - timeToLive / 10;
+    public bool IsSurelyUnexpired => TimeSinceRenewal < timeToLive - timeToLive / 10;
 
     /// <summary>Whether a keep-alive is due. This leaves time for two more calls to fail before the lease is lost.</summary>
     public bool IsRenewalDue => !IsRenewing && TimeSinceRenewal >= timeToLive / 4;
@@ -42,9 +42,9 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     public void RecordRenewal(long renewalSentAt) => Volatile.Write(ref _renewalSentAt, Math.Max(renewalSentAt, _renewalSentAt));
 
     /// <summary>Notifies the holder that the hold has ended.</summary>
-    public void NotifyEnded()
+    public void CancelLostTokens()
     {
-        _ = _lostSource.CancelAsync();
-        InlineCompletion.Complete(store, _endedSource.Cancel);
+        _ = _holderLostSource.CancelAsync();
+        InlineCompletionRunner.RunAsLibraryThread(store, _internalLostSource.Cancel);
     }
 }

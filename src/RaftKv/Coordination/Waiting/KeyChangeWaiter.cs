@@ -49,7 +49,7 @@ internal static class KeyChangeWaiter
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task firstCompletedTask = await Task.WhenAny(
             ranges.Select(keys => WaitForChangeAsync(store, keys, afterRevision, onlyDeletes: false, cancellation.Token).AsTask())).InPlace();
-        InlineCompletion.Complete(store, cancellation.Cancel);
+        InlineCompletionRunner.RunAsLibraryThread(store, cancellation.Cancel);
         await firstCompletedTask.InPlace();
     }
 }

@@ -13,21 +13,21 @@ internal sealed class KeyLossMonitor(
     IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost, CancellationToken endedToken)
 {
     // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
-    private static readonly TimeSpan WatchDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan WatchStartDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly long _startedAt = time.GetTimestamp();
     private int _isWatching;
-    private volatile bool _expectsDeletion;
+    private volatile bool _isHolderDeletingKey;
 
     /// <summary>Whether the holder itself is deleting the key, so that a deletion is not a loss.</summary>
-    public bool ExpectsDeletion
+    public bool IsHolderDeletingKey
     {
-        get => _expectsDeletion;
-        set => _expectsDeletion = value;
+        get => _isHolderDeletingKey;
+        set => _isHolderDeletingKey = value;
     }
 
     /// <summary>Whether it is time to <see cref="StartWatching"/>.</summary>
-    public bool IsWatchDue => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_startedAt) >= WatchDelay;
+    public bool ShouldStartWatch => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_startedAt) >= WatchStartDelay;
 
     /// <summary>Watches the key until the hold ends. A second call does nothing.</summary>
     public void StartWatching()
@@ -54,7 +54,7 @@ internal sealed class KeyLossMonitor(
         TraceSuppressor.Suppress();
         try
         {
-            while (await CoordinationRules.RetryAsync(ReadRevisionIfOwnedAsync, time, endedToken).InPlace() is { } revision)
+            while (await CoordinationRules.RetryTransientFailuresAsync(ReadRevisionIfOwnedAsync, time, endedToken).InPlace() is { } revision)
                 await KeyChangeWaiter.WaitForChangeAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, endedToken).InPlace();
         }
         catch (Exception failure) when (IsRequestFailure(failure))
@@ -69,7 +69,7 @@ internal sealed class KeyLossMonitor(
         RangeResult rangeResult = await store.RangeAsync(KeyRange.Single(key), cancellationToken: endedToken).InPlace();
         if (rangeResult.Items is [var pair] && isStillOwned(pair))
             return rangeResult.Revision;
-        if (!ExpectsDeletion)
+        if (!IsHolderDeletingKey)
             onLost();
         return null;
     }

@@ -36,13 +36,13 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     /// <param name="timeToLive">How long the lease lasts without a keep-alive.</param>
     /// <param name="forceNew">Whether to skip the idle leases, because they may have expired unnoticed.</param>
     /// <param name="cancellationToken">Cancels the wait. If the lease is still granted, it expires unused.</param>
-    public async ValueTask<HeldLease> TakeAsync(TimeSpan timeToLive, bool forceNew, CancellationToken cancellationToken)
+    public async ValueTask<HeldLease> ReuseOrGrantAsync(TimeSpan timeToLive, bool forceNew, CancellationToken cancellationToken)
     {
         if (!forceNew && TakeIdle(timeToLive) is { } idleLease)
-            return Track(new HeldLease(store, idleLease.Id, timeToLive, idleLease.SentAt, _leaseClock));
+            return TrackForRenewal(new HeldLease(store, idleLease.Id, timeToLive, idleLease.SentAt, _leaseClock));
         long sentAt = _leaseClock.GetTimestamp();
         LeaseGrant grant = await store.Leases.GrantAsync(timeToLive, cancellationToken: cancellationToken).InPlace();
-        return Track(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseClock));
+        return TrackForRenewal(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseClock));
     }
 
     /// <summary>The IDs of the leases that this process holds, up to a maximum count.</summary>
@@ -56,15 +56,15 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     public void MonitorKey(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost)
     {
         lock (_lock)
-            lease.Monitor = new KeyLossMonitor(store, time, key, isStillOwned, onLost, lease.EndedToken);
+            lease.Monitor = new KeyLossMonitor(store, time, key, isStillOwned, onLost, lease.InternalLostToken);
     }
 
     /// <summary>Stops renewing a lease, and notifies its holder.</summary>
-    public void Abandon(HeldLease lease)
+    public void StopRenewingAndNotify(HeldLease lease)
     {
         lock (_lock)
             _heldLeases.Remove(lease);
-        lease.NotifyEnded();
+        lease.CancelLostTokens();
     }
 
     /// <summary>Returns a lease to the pool. It must have no attached keys, and no writes in flight.</summary>
@@ -79,16 +79,16 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
                 return;
             }
         }
-        await DiscardAsync(lease).InPlace();
+        await DiscardAndRevokeAsync(lease).InPlace();
     }
 
     /// <summary>
     /// Revokes a lease and so deletes its keys. A pending write that uses the lease is rejected if it arrives later, so it leaves no key behind. If
     /// the revocation fails, the lease expires, because it is no longer renewed.
     /// </summary>
-    public async ValueTask DiscardAsync(HeldLease lease)
+    public async ValueTask DiscardAndRevokeAsync(HeldLease lease)
     {
-        Abandon(lease);
+        StopRenewingAndNotify(lease);
         try
         {
             await RevokeAsync(lease.Id).WaitAsync(RevokeTimeout, time).InPlace();
@@ -125,7 +125,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         }
     }
 
-    private HeldLease Track(HeldLease lease)
+    private HeldLease TrackForRenewal(HeldLease lease)
     {
         lock (_lock)
         {
@@ -159,11 +159,11 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         {
             foreach (HeldLease lease in _heldLeases)
             {
-                if (!lease.IsAlive)
+                if (!lease.IsSurelyUnexpired)
                     lostLeases.Add(lease);
                 else if (lease.IsRenewalDue)
                     leasesToRenew.Add(lease);
-                if (lease.Monitor is { IsWatchDue: true } monitor)
+                if (lease.Monitor is { ShouldStartWatch: true } monitor)
                     monitors.Add(monitor);
             }
             foreach (HeldLease lease in leasesToRenew)
@@ -174,7 +174,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
                 SetTimers(_heldLeases.Min(CheckIntervalFor));
         }
         foreach (HeldLease lease in lostLeases)
-            lease.NotifyEnded();
+            lease.CancelLostTokens();
         foreach (HeldLease lease in leasesToRenew)
             _ = KeepAliveAsync(lease);
         foreach (KeyLossMonitor monitor in monitors)
@@ -207,7 +207,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
             hasEnded = hasEnded && _heldLeases.Remove(lease);
         }
         if (hasEnded)
-            lease.NotifyEnded();
+            lease.CancelLostTokens();
         else if (monitor is not null)
             await monitor.CheckOwnershipAsync().InPlace();
     }

@@ -16,14 +16,14 @@ internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider t
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     // The etcd API rounds a lease's remaining time to seconds, and the leader expires a lease slightly late.
-    private static readonly TimeSpan Tolerance = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LeaseExpiryTolerance = TimeSpan.FromSeconds(2);
 
     // The revision at which each lease was last seen to be renewed. It becomes doubtful again after RevisionBump, because of further restores.
     private readonly ConcurrentDictionary<long, long> _confirmedRevisionByLease = new();
 
     /// <summary>Waits until the lease of each doubtful key is renewed or has expired. That takes up to about one time to live.</summary>
     /// <returns>True if no key was doubtful. Otherwise, the caller must read the keys again.</returns>
-    public async ValueTask<bool> ConfirmAsync(IReadOnlyList<KeyValue> pairs, long revision, CancellationToken cancellationToken)
+    public async ValueTask<bool> WaitForUnconfirmedLeasesAsync(IReadOnlyList<KeyValue> pairs, long revision, CancellationToken cancellationToken)
     {
         if (revision < StoreRecovery.RevisionBump)
             return true;
@@ -46,7 +46,7 @@ internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider t
             TimeSpan requestedAt = time.GetElapsedTime(startedAt);
             LeaseStatus? status = await store.Leases.GetAsync(leaseId, cancellationToken: cancellationToken).InPlace();
             firstExpiry ??= time.GetElapsedTime(startedAt) + status?.Remaining;
-            if (requestedAt + status?.Remaining > firstExpiry + Tolerance)
+            if (requestedAt + status?.Remaining > firstExpiry + LeaseExpiryTolerance)
             {
                 _confirmedRevisionByLease[leaseId] = revision;
                 return;

@@ -23,7 +23,7 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
 
     /// <summary>Waits until an entry of this process has left its wait queue, or until the deadline.</summary>
     /// <returns>The waiter that may proceed without reading the wait queue, or null.</returns>
-    public async ValueTask<WaitEntry?> WaitForReleaseAsync(WaitEntry entry, CancellationToken cancellationToken)
+    public async ValueTask<WaitQueueEntry?> WaitForReleaseAsync(WaitQueueEntry entry, CancellationToken cancellationToken)
     {
         await WaitAsync(token => new ValueTask(entry.ReleasedTask.WaitAsync(token)), cancellationToken).InPlace();
         return entry.ReleasedTask.IsCompleted ? await entry.ReleasedTask.InPlace() : null;

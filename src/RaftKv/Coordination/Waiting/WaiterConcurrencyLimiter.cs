@@ -13,7 +13,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
     public const int AdmittedWaitersMax = 32;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, TicketQueue> _queues = [];
+    private readonly Dictionary<string, AdmissionQueue> _queues = [];
 
     internal enum State
     {
@@ -21,10 +21,10 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         Queued,
 
         /// <summary>Is writing its key.</summary>
-        Entering,
+        WritingKey,
 
         /// <summary>Has a key, and does not know yet whether it must wait.</summary>
-        Entered,
+        KeyWritten,
 
         /// <summary>Has found an older key that it must wait for.</summary>
         Blocked,
@@ -36,23 +36,23 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
     /// <summary>Adds a caller to the end of a name's queue. Dispose the ticket when the caller stops waiting.</summary>
     /// <param name="name">The primitive's name.</param>
     /// <param name="isExclusive">Whether the caller must write its key after all earlier callers, and before all later ones.</param>
-    public Ticket Enqueue(string name, bool isExclusive)
+    public AdmissionTicket Enqueue(string name, bool isExclusive)
     {
-        Ticket ticket;
+        AdmissionTicket ticket;
         lock (_lock)
         {
-            if (!_queues.TryGetValue(name, out TicketQueue? queue))
-                _queues.Add(name, queue = new TicketQueue(name));
-            ticket = new Ticket(this, queue, isExclusive);
+            if (!_queues.TryGetValue(name, out AdmissionQueue? queue))
+                _queues.Add(name, queue = new AdmissionQueue(name));
+            ticket = new AdmissionTicket(this, queue, isExclusive);
             queue.QueuedTickets.AddLast(ticket.QueueNode);
         }
-        DispatchNotifications(ticket.TicketQueue);
+        DispatchNotifications(ticket.AdmissionQueue);
         return ticket;
     }
 
-    private void Transition(Ticket ticket, State state, RaftKvException? outage = null)
+    private void Transition(AdmissionTicket ticket, State state, RaftKvException? outage = null)
     {
-        TicketQueue queue = ticket.TicketQueue;
+        AdmissionQueue queue = ticket.AdmissionQueue;
         lock (_lock)
         {
             queue.Transition(ticket, state);
@@ -62,20 +62,20 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         DispatchNotifications(queue);
     }
 
-    private void MarkTimedOut(Ticket ticket)
+    private void MarkTimedOut(AdmissionTicket ticket)
     {
         lock (_lock)
-            ticket.TicketQueue.TimedOutTickets.Enqueue(ticket);
-        DispatchNotifications(ticket.TicketQueue);
+            ticket.AdmissionQueue.TimedOutTickets.Enqueue(ticket);
+        DispatchNotifications(ticket.AdmissionQueue);
     }
 
     // Notifies the admitted and refused callers. They continue inline and may re-enter this method, so one thread notifies them in a loop. Recursion
     // would overflow the stack on a long queue.
-    private void DispatchNotifications(TicketQueue queue)
+    private void DispatchNotifications(AdmissionQueue queue)
     {
         for (bool isDispatcher = false; ; isDispatcher = true)
         {
-            Ticket? nextTicket;
+            AdmissionTicket? nextTicket;
             lock (_lock)
             {
                 if (queue.IsDispatching && !isDispatcher)
@@ -88,34 +88,34 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                     return;
                 }
             }
-            InlineCompletion.Complete(store, nextTicket.AdmissionDecided.SetResult);
+            InlineCompletionRunner.RunAsLibraryThread(store, nextTicket.AdmissionDecided.SetResult);
         }
     }
 
     /// <summary>One caller's position. Its state is guarded by the admission's lock.</summary>
-    internal sealed class Ticket : IDisposable
+    internal sealed class AdmissionTicket : IDisposable
     {
         private readonly WaiterConcurrencyLimiter _limiter;
 
-        public Ticket(WaiterConcurrencyLimiter limiter, TicketQueue queue, bool isExclusive) =>
-            (_limiter, TicketQueue, IsExclusive, QueueNode) = (limiter, queue, isExclusive, new LinkedListNode<Ticket>(this));
+        public AdmissionTicket(WaiterConcurrencyLimiter limiter, AdmissionQueue queue, bool isExclusive) =>
+            (_limiter, AdmissionQueue, IsExclusive, QueueNode) = (limiter, queue, isExclusive, new LinkedListNode<AdmissionTicket>(this));
 
-        public TicketQueue TicketQueue { get; }
+        public AdmissionQueue AdmissionQueue { get; }
 
         public bool IsExclusive { get; }
 
-        public LinkedListNode<Ticket> QueueNode { get; }
+        public LinkedListNode<AdmissionTicket> QueueNode { get; }
 
         public State State { get; set; }
 
         public TaskCompletionSource AdmissionDecided { get; } = new();
 
-        public RaftKvException? Outage { get; set; }
+        public RaftKvException? OutageError { get; set; }
 
         /// <summary>Waits for admission.</summary>
         /// <returns>False if the timeout has passed and an earlier caller is blocked, which means that this caller would be blocked too.</returns>
         /// <exception cref="RaftKvException">An earlier caller found the cluster unavailable.</exception>
-        public async ValueTask<bool> WaitAsync(WaitDeadline deadline, CancellationToken cancellationToken)
+        public async ValueTask<bool> WaitForAdmissionAsync(WaitDeadline deadline, CancellationToken cancellationToken)
         {
             while (!AdmissionDecided.Task.IsCompleted && !deadline.IsExpired)
                 await deadline.WaitAsync(token => new ValueTask(AdmissionDecided.Task.WaitAsync(token)), cancellationToken).InPlace();
@@ -124,70 +124,70 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 _limiter.MarkTimedOut(this);
                 await AdmissionDecided.Task.WaitAsync(cancellationToken).InPlace();
             }
-            return Outage is null
+            return OutageError is null
                 ? State != State.Ended
                 : throw new RaftKvException(
-                    $"This call for '{TicketQueue.Name}' was not sent, because the call queued ahead of it found the cluster unavailable. "
-                    + $"{Outage.Message}",
-                    WriteOutcome.NotApplied, inner: Outage)
-                { Error = Outage.Error };
+                    $"This call for '{AdmissionQueue.Name}' was not sent, because the call queued ahead of it found the cluster unavailable. "
+                    + $"{OutageError.Message}",
+                    WriteOutcome.NotApplied, inner: OutageError)
+                { Error = OutageError.Error };
         }
 
-        public void MarkEntered() => _limiter.Transition(this, State.Entered);
+        public void MarkKeyWritten() => _limiter.Transition(this, State.KeyWritten);
 
         public void MarkBlocked() => _limiter.Transition(this, State.Blocked);
 
         /// <summary>Fails all queued callers. Otherwise each would wait for a request timeout of its own, one after another.</summary>
-        public void ReportOutage(RaftKvException outage) => _limiter.Transition(this, State.Ended, outage);
+        public void FailQueuedCallers(RaftKvException outage) => _limiter.Transition(this, State.Ended, outage);
 
         public void Dispose() => _limiter.Transition(this, State.Ended);
     }
 
     /// <summary>The callers of one name.</summary>
-    internal sealed class TicketQueue(string name)
+    internal sealed class AdmissionQueue(string name)
     {
-        private readonly Queue<Ticket> _ticketsToNotify = new();
+        private readonly Queue<AdmissionTicket> _ticketsToNotify = new();
         private int _admittedCount;
-        private int _enteringCount;
+        private int _writingKeyCount;
         private int _blockedCount;
-        private bool _isEnteringExclusive;
+        private bool _isWritingExclusiveKey;
 
         public string Name => name;
 
-        public LinkedList<Ticket> QueuedTickets { get; } = new();
+        public LinkedList<AdmissionTicket> QueuedTickets { get; } = new();
 
         /// <summary>Callers whose timeout has passed while they were queued. Some may have been admitted since.</summary>
-        public Queue<Ticket> TimedOutTickets { get; } = new();
+        public Queue<AdmissionTicket> TimedOutTickets { get; } = new();
 
         public bool IsDispatching { get; set; }
 
         public bool IsEmpty => _admittedCount == 0 && QueuedTickets.Count == 0;
 
         /// <summary>Admits or refuses callers, and returns the next one to notify, or null.</summary>
-        public Ticket? NextTicketToNotify()
+        public AdmissionTicket? NextTicketToNotify()
         {
             while (QueuedTickets.First?.Value is { } firstTicket && _admittedCount < AdmittedWaitersMax
-                && (_enteringCount == 0 || !(firstTicket.IsExclusive || _isEnteringExclusive)))
+                && (_writingKeyCount == 0 || !(firstTicket.IsExclusive || _isWritingExclusiveKey)))
             {
-                _isEnteringExclusive = firstTicket.IsExclusive;
-                DecideAdmission(firstTicket, State.Entering);
+                _isWritingExclusiveKey = firstTicket.IsExclusive;
+                DecideAdmission(firstTicket, State.WritingKey);
             }
-            while (TimedOutTickets.TryPeek(out Ticket? timedOutTicket) && (_blockedCount > 0 || timedOutTicket.State != State.Queued))
+            while (TimedOutTickets.TryPeek(out AdmissionTicket? timedOutTicket) && (_blockedCount > 0 || timedOutTicket.State != State.Queued))
             {
                 if (TimedOutTickets.Dequeue().State == State.Queued)
                     DecideAdmission(timedOutTicket, State.Ended);
             }
-            return _ticketsToNotify.TryDequeue(out Ticket? nextTicket) ? nextTicket : null;
+            return _ticketsToNotify.TryDequeue(out AdmissionTicket? nextTicket) ? nextTicket : null;
         }
 
-        public void DecideAdmission(Ticket ticket, State state, RaftKvException? outage = null)
+        public void DecideAdmission(AdmissionTicket ticket, State state, RaftKvException? outage = null)
         {
             Transition(ticket, state);
-            ticket.Outage = outage;
+            ticket.OutageError = outage;
             _ticketsToNotify.Enqueue(ticket);
         }
 
-        public void Transition(Ticket ticket, State state)
+        public void Transition(AdmissionTicket ticket, State state)
         {
             if (ticket.State == State.Queued)
                 QueuedTickets.Remove(ticket.QueueNode);
@@ -198,7 +198,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         private void AdjustCounts(State state, int delta)
         {
             _admittedCount += state is State.Queued or State.Ended ? 0 : delta;
-            _enteringCount += state == State.Entering ? delta : 0;
+            _writingKeyCount += state == State.WritingKey ? delta : 0;
             _blockedCount += state == State.Blocked ? delta : 0;
         }
     }

@@ -25,7 +25,8 @@ internal static class DroppedValueDetector
     /// <exception cref="CompactedException">A value was dropped.</exception>
     public static void ThrowIfDropped(MvccReadTransaction snapshot, long revision, IReadOnlyList<Storage.Mvcc.KeyValue> pairs)
     {
-        if (revision > 0 && FindError(snapshot, revision, pairs.Where(static pair => pair.ValueLength == 0).Select(MvccQueries.ToPair)) is { } error)
+        if (revision > 0
+            && FindError(snapshot, revision, pairs.Where(static pair => pair.ValueLength == 0).Select(MvccQueryAdapter.ToPair)) is { } error)
             throw error;
     }
 

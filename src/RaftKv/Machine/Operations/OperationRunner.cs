@@ -15,7 +15,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     private PutResult? _cachedPutResult;
 
     // The response budget of a read-only transaction. It is negative once the response is too large.
-    private long _readBytesLeft = long.MaxValue;
+    private long _readOnlyResponseBytesLeft = long.MaxValue;
 
     /// <summary>
     /// How many bytes of large responses may still be built. Beyond that, a command is still applied, but its caller gets no response data. The limit
@@ -24,11 +24,11 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     public long ResponseBytesLeft { get; set; } = long.MaxValue;
 
     /// <summary>Runs a read-only transaction on a snapshot.</summary>
-    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, CreateRevisionIndex? index = null)
+    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, KeyCreationOrderIndex? index = null)
     {
-        OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readBytesLeft = responseBytesMax };
+        OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readOnlyResponseBytesLeft = responseBytesMax };
         StoreResult result = runner.Run(Operation.Nested(transaction));
-        return runner._readBytesLeft < 0 ? runner.Refuse(StoreCommandStatus.AnswerTooLarge, 0) : result;
+        return runner._readOnlyResponseBytesLeft < 0 ? runner.CreateRejectedResult(StoreCommandStatus.AnswerTooLarge, 0) : result;
     }
 
     /// <summary>Runs an operation from the log.</summary>
@@ -49,32 +49,32 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
             && (enforcesResponseLimit || isAwaited);
         long responseBytes = needsResponseSize ? ResponseSizeCalculator.Compute(operation, path.Rewind(), view) : 0;
         bool isResponseTooLarge = responseBytes > ResponseSizeCalculator.BytesMax;
-        bool isTooLargeForSession = responseBytes > SessionSlot.ResponseBytesMax;
+        bool isTooLargeForSession = responseBytes > SessionSlot.CachedResponseBytesMax;
         if (isResponseTooLarge && enforcesResponseLimit)
-            return Refuse(StoreCommandStatus.AnswerTooLarge, 0);
+            return CreateRejectedResult(StoreCommandStatus.AnswerTooLarge, 0);
         if (isAwaited && isTooLargeForSession && !isResponseTooLarge)
         {
             isResponseTooLarge = ResponseBytesLeft <= 0;
             ResponseBytesLeft -= responseBytes;
         }
         if ((isAwaited || (hasSession && !isTooLargeForSession)) && !isResponseTooLarge)
-            return Success(Execute(operation, path.Rewind()), isTooLargeForSession: isTooLargeForSession);
+            return CreateSuccessResult(Execute(operation, path.Rewind()), isTooLargeForSession: isTooLargeForSession);
         long revisionBefore = view.Revision;
         ExecuteWritesOnly(operation, path.Rewind());
         if (!isResponseTooLarge)
-            return Success(null, isTooLargeForSession: isTooLargeForSession);
+            return CreateSuccessResult(null, isTooLargeForSession: isTooLargeForSession);
         WriteEffect effect = EffectSince(revisionBefore);
 
         // Reject the operation outright: it changed nothing, and its response would be too large on every retry.
         if (effect == WriteEffect.Unchanged && responseBytes > ResponseSizeCalculator.BytesMax)
-            return Refuse(StoreCommandStatus.AnswerTooLarge, 0);
-        return Success(null, StoreCommandStatus.AppliedWithoutResponse, (long)effect, isTooLargeForSession);
+            return CreateRejectedResult(StoreCommandStatus.AnswerTooLarge, 0);
+        return CreateSuccessResult(null, StoreCommandStatus.AppliedWithoutResponse, (long)effect, isTooLargeForSession);
     }
 
     /// <summary>What has happened to the keys since the store was at a revision.</summary>
     public WriteEffect EffectSince(long revision) => view.Revision == revision ? WriteEffect.Unchanged : WriteEffect.Changed;
 
-    public StoreResult Success(
+    public StoreResult CreateSuccessResult(
         OperationResult? operation, StoreCommandStatus status = StoreCommandStatus.Applied, long number = 0,
         bool isTooLargeForSession = false) => new()
     {
@@ -95,7 +95,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         IsPlainPut = true,
     };
 
-    public StoreResult Refuse(StoreCommandStatus status, long requested) => new()
+    public StoreResult CreateRejectedResult(StoreCommandStatus status, long requested) => new()
     {
         Status = status,
         Revision = view.Revision,
@@ -108,7 +108,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         TransactionBranchPath path = TransactionBranchPath.Of(operation, view);
         if (Validate(operation, path) is { } refusal)
             return refusal;
-        return Success(Execute(operation, path.Rewind()));
+        return CreateSuccessResult(Execute(operation, path.Rewind()));
     }
 
     // Checks that the revisions, leases and keys that the selected branches need exist.
@@ -117,14 +117,14 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         switch (operation)
         {
             case RangeOperation { Revision: not 0 } range when range.Revision > view.Revision || range.Revision < view.CompactedRevision:
-                return Refuse(
+                return CreateRejectedResult(
                     range.Revision < view.CompactedRevision ? StoreCommandStatus.Compacted : StoreCommandStatus.FutureRevision, range.Revision);
             case PutOperation { Lease: not 0 } put when !view.HasLease(put.Lease):
-                return Refuse(StoreCommandStatus.LeaseNotFound, put.Lease);
-            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !MvccQueries.Exists(view, put.Key):
-                return Refuse(StoreCommandStatus.KeyNotFound, 0);
+                return CreateRejectedResult(StoreCommandStatus.LeaseNotFound, put.Lease);
+            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !MvccQueryAdapter.Exists(view, put.Key):
+                return CreateRejectedResult(StoreCommandStatus.KeyNotFound, 0);
             case TransactionOperation nested:
-                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextConditionResult()))
                 {
                     if (Validate(innerOperation, path) is { } refusal)
                         return refusal;
@@ -157,7 +157,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
                 writer.Delete(delete.Keys);
                 break;
             case TransactionOperation nested:
-                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextConditionResult()))
                     ExecuteWritesOnly(innerOperation, path);
                 break;
         }
@@ -165,12 +165,13 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
 
     private RangeResult ExecuteRange(RangeOperation range)
     {
-        if (_readBytesLeft < 0)
+        if (_readOnlyResponseBytesLeft < 0)
             return new RangeResult { Revision = view.Revision, Items = [], Count = 0, More = true };
-        Storage.Mvcc.RangeResult storageResult = view.Range(MvccQueries.CreateRangeQuery(range.Keys, range.Options, Math.Max(1, _readBytesLeft)));
+        Storage.Mvcc.RangeResult storageResult = view.Range(
+            MvccQueryAdapter.CreateRangeQuery(range.Keys, range.Options, Math.Max(1, _readOnlyResponseBytesLeft)));
         long bytes = storageResult.Items.Sum(pair => (long)ResponseSizeCalculator.PairOverheadBytes + pair.Key.Length + pair.Value.Length);
-        _readBytesLeft = storageResult.IsCut ? -1 : _readBytesLeft - bytes;
-        return MvccQueries.ToResult(storageResult, view.Revision);
+        _readOnlyResponseBytesLeft = storageResult.IsCut ? -1 : _readOnlyResponseBytesLeft - bytes;
+        return MvccQueryAdapter.ToResult(storageResult, view.Revision);
     }
 
     private PutResult Put(PutOperation put)
@@ -201,7 +202,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
 
     private TransactionResult ExecuteTransaction(Transaction transaction, TransactionBranchPath path)
     {
-        bool succeeded = path.NextOutcome();
+        bool succeeded = path.NextConditionResult();
         IReadOnlyList<Operation> branch = TransactionBranchPath.SelectBranch(transaction, succeeded);
         List<OperationResult> results = new(branch.Count);
         foreach (Operation innerOperation in branch)
@@ -210,5 +211,5 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     }
 
     private KeyValue[] ReadLatest(KeyRange keys) =>
-        MvccQueries.ToPairs(view.Range(MvccQueries.CreatePageQuery(keys, revision: 0, limit: 0, keysOnly: false)).Items);
+        MvccQueryAdapter.ToPairs(view.Range(MvccQueryAdapter.CreatePageQuery(keys, revision: 0, limit: 0, keysOnly: false)).Items);
 }

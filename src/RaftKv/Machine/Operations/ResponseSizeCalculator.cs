@@ -49,7 +49,7 @@ internal sealed class ResponseSizeCalculator
                 if (put.ReturnPrevious)
                     AddCurrentPairs(KeyRange.Single(put.Key), limit: 0, keysOnly: false);
                 _putValueLengths[put.Key] = put.KeepsValue
-                    ? MvccQueries.EnumerateKeys(_view, KeyRange.Single(put.Key), revision: 0).First().ValueLength
+                    ? MvccQueryAdapter.EnumerateKeys(_view, KeyRange.Single(put.Key), revision: 0).First().ValueLength
                     : put.Value.Length;
                 break;
             case DeleteOperation delete:
@@ -61,7 +61,7 @@ internal sealed class ResponseSizeCalculator
                 break;
             case RangeOperation { Options.CountOnly: true }:
                 break;
-            case RangeOperation { Options.FitsFirstFormat: false } range:
+            case RangeOperation { Options.FitsFirstMachineFormat: false } range:
                 AddUpperBound(range);
                 break;
             case RangeOperation { Revision: 0 } range:
@@ -71,7 +71,7 @@ internal sealed class ResponseSizeCalculator
                 AddHistoricalPairs(range);
                 break;
             case TransactionOperation nested:
-                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextConditionResult()))
                     Add(innerOperation, path);
                 break;
         }
@@ -80,7 +80,7 @@ internal sealed class ResponseSizeCalculator
     private void AddHistoricalPairs(RangeOperation range)
     {
         int remainingPairCount = range.Limit > 0 ? range.Limit : int.MaxValue;
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(_view, range.Keys, range.Revision))
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumerateKeys(_view, range.Keys, range.Revision))
         {
             if (!TryAdd(pair.Key, pair.ValueLength, range.KeysOnly, ref remainingPairCount))
                 return;
@@ -90,7 +90,7 @@ internal sealed class ResponseSizeCalculator
     // The selected pairs are known only after reading and sorting all of them, so the largest pairs serve as an upper bound.
     private void AddUpperBound(RangeOperation range)
     {
-        IEnumerable<long> storedPairSizes = MvccQueries.EnumerateKeys(_view, range.Keys, range.Revision)
+        IEnumerable<long> storedPairSizes = MvccQueryAdapter.EnumerateKeys(_view, range.Keys, range.Revision)
             .Select(pair => PairOverheadBytes + pair.Key.Length + (range.KeysOnly ? 0 : pair.ValueLength));
         IEnumerable<long> put = _putValueLengths.Where(put => range.Revision == 0 && range.Keys.Contains(put.Key.Span))
             .Select(put => PairOverheadBytes + put.Key.Length + (range.KeysOnly ? 0 : put.Value));
@@ -109,7 +109,7 @@ internal sealed class ResponseSizeCalculator
         using IEnumerator<KeyValuePair<ReadOnlyMemory<byte>, long>> puts =
             _putValueLengths.Where(put => keys.Contains(put.Key.Span)).GetEnumerator();
         bool hasPut = puts.MoveNext();
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(_view, keys, revision: 0))
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumerateKeys(_view, keys, revision: 0))
         {
             for (; hasPut && KeyBytesComparer.Instance.Compare(puts.Current.Key, pair.Key) < 0; hasPut = puts.MoveNext())
             {

@@ -5,7 +5,7 @@ namespace RaftKv.Machine;
 /// <summary>A snapshot, for reads that do not go through the log.</summary>
 /// <param name="snapshot">The snapshot.</param>
 /// <param name="index">The index of the snapshot's store, or null to scan.</param>
-internal sealed class SnapshotView(MvccReadTransaction snapshot, CreateRevisionIndex? index = null) : IStoreView
+internal sealed class SnapshotView(MvccReadTransaction snapshot, KeyCreationOrderIndex? index = null) : IStoreView
 {
     public long Revision => snapshot.Revision;
 

@@ -12,7 +12,7 @@ internal sealed class TransactionBranchPath
     // Shared by all operations that are not transactions. It is never asked for a branch.
     private static readonly TransactionBranchPath Empty = new();
 
-    private readonly List<bool> _outcomes = [];
+    private readonly List<bool> _conditionResults = [];
     private int _position;
 
     private TransactionBranchPath()
@@ -30,7 +30,7 @@ internal sealed class TransactionBranchPath
     }
 
     /// <summary>Whether the conditions of the next transaction in execution order are true.</summary>
-    public bool NextOutcome() => _outcomes[_position++];
+    public bool NextConditionResult() => _conditionResults[_position++];
 
     /// <summary>Rewinds to the outermost transaction.</summary>
     public TransactionBranchPath Rewind()
@@ -50,7 +50,7 @@ internal sealed class TransactionBranchPath
         bool succeeded = true;
         for (int i = 0; i < nested.Transaction.Compares.Count && succeeded; i++)
             succeeded = IsSatisfied(nested.Transaction.Compares[i], view);
-        _outcomes.Add(succeeded);
+        _conditionResults.Add(succeeded);
         foreach (Operation innerOperation in SelectBranch(nested.Transaction, succeeded))
             Evaluate(innerOperation, view);
     }
@@ -61,7 +61,7 @@ internal sealed class TransactionBranchPath
         if (compare.Keys.IsSingle)
             return IsSatisfied(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
         bool isRangeEmpty = true;
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(view, compare.Keys, revision: 0))
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumerateKeys(view, compare.Keys, revision: 0))
         {
             isRangeEmpty = false;
             if (!IsSatisfied(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))
@@ -77,7 +77,7 @@ internal sealed class TransactionBranchPath
         CompareTarget.CreateRevision => compare.IsSatisfiedBy(metadata.CreateRevision),
         CompareTarget.ModRevision => compare.IsSatisfiedBy(metadata.ModRevision),
         CompareTarget.Lease => compare.IsSatisfiedBy(metadata.LeaseId),
-        _ => compare.IsSatisfiedBy(MvccQueries.ReadValue(view, key).Span),
+        _ => compare.IsSatisfiedBy(MvccQueryAdapter.ReadValue(view, key).Span),
     };
 
     private static bool IsSatisfiedIfMissing(Compare compare)

@@ -8,7 +8,7 @@ namespace RaftKv.Machine;
 internal struct SessionSlot
 {
     /// <summary>Larger responses are not kept. A retry then learns only that the write was applied, and its <see cref="WriteEffect"/>.</summary>
-    public const int ResponseBytesMax = 1024;
+    public const int CachedResponseBytesMax = 1024;
 
     private const byte PutKind = 0;
     private const byte ResponseKind = 1;
@@ -17,10 +17,10 @@ internal struct SessionSlot
     private const byte NoResponseKeysChangedKind = 4;
     private const byte NoResponseKeysUnchangedKind = 5;
 
-    private byte _kind;
+    private byte _resultKind;
 
     // The kind to use if the response is dropped, which is decided before the slot is stored.
-    private byte _kindWithoutResponse;
+    private byte _kindIfResponseDropped;
 
     // The revision. It is the whole response of a plain put, the most common write.
     private long _revision;
@@ -30,40 +30,40 @@ internal struct SessionSlot
     public long Sequence { get; private set; }
 
     /// <summary>The size of the kept response. It is 0 for a plain put.</summary>
-    public readonly int ResponseBytes => _response.Length;
+    public readonly int CachedResponseBytes => _response.Length;
 
     public static SessionSlot Of(long sequence, in StoreResult result, WriteEffect effect = WriteEffect.Unknown)
     {
         byte kindWithoutResponse = effect switch { WriteEffect.Changed => NoResponseKeysChangedKind, WriteEffect.Unchanged =>
             NoResponseKeysUnchangedKind, _ =>
             NoResponseKind };
-        SessionSlot slot = new() { Sequence = sequence, _revision = result.Revision, _kindWithoutResponse = kindWithoutResponse };
+        SessionSlot slot = new() { Sequence = sequence, _revision = result.Revision, _kindIfResponseDropped = kindWithoutResponse };
         if (result.IsTooLargeForSession)
             return slot.WithoutResponse();
         if (result.IsPlainPut || result is { Status: StoreCommandStatus.Applied, Operation: PutResult { Previous: null } })
             return slot;
         slot._response = ResultCodec.Write(result);
-        slot._kind = result.Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedWithoutResponse ? ResponseKind : RefusedKind;
-        return slot._response.Length > ResponseBytesMax ? slot.WithoutResponse() : slot;
+        slot._resultKind = result.Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedWithoutResponse ? ResponseKind : RefusedKind;
+        return slot._response.Length > CachedResponseBytesMax ? slot.WithoutResponse() : slot;
     }
 
     /// <summary>Drops the response, and keeps only that the write was applied. A rejection is small, and is always kept.</summary>
     public readonly SessionSlot WithoutResponse() =>
-        _kind == RefusedKind
+        _resultKind == RefusedKind
             ? this
             : new SessionSlot
             {
                 Sequence = Sequence,
                 _revision = _revision,
-                _kind = _kindWithoutResponse,
-                _kindWithoutResponse = _kindWithoutResponse,
+                _resultKind = _kindIfResponseDropped,
+                _kindIfResponseDropped = _kindIfResponseDropped,
             };
 
     /// <summary>Returns the slot without its response if that contains a key or a value, and otherwise null.</summary>
     /// <remarks>The effect is derived from the response, because a slot that was loaded from the store no longer knows it.</remarks>
     public readonly SessionSlot? WithoutKeyValueResponse()
     {
-        if (_kind != ResponseKind || ToResult(0) is not { Operation: { } response } result || !ContainsKeyValues(response))
+        if (_resultKind != ResponseKind || ToResult(0) is not { Operation: { } response } result || !ContainsKeyValues(response))
             return null;
         return Of(Sequence, result, DroppedValueDetector.HasChangedKeys(response) ? WriteEffect.Changed : WriteEffect.Unchanged).WithoutResponse();
     }
@@ -72,18 +72,18 @@ internal struct SessionSlot
     /// <param name="compactedRevision">The oldest revision that can be read now.</param>
     public readonly StoreResult ToResult(long compactedRevision)
     {
-        if (_kind is ResponseKind or RefusedKind)
+        if (_resultKind is ResponseKind or RefusedKind)
         {
             Invariant.Check(ResultCodec.TryRead(_response, out StoreResult storedResult) == OperationStatus.Done);
             return storedResult;
         }
         return new StoreResult
         {
-            Status = _kind == PutKind ? StoreCommandStatus.Applied : StoreCommandStatus.AppliedWithoutResponse,
+            Status = _resultKind == PutKind ? StoreCommandStatus.Applied : StoreCommandStatus.AppliedWithoutResponse,
             Revision = _revision,
             CompactedRevision = compactedRevision,
-            IsPlainPut = _kind == PutKind,
-            NumericResult = (long)(_kind switch
+            IsPlainPut = _resultKind == PutKind,
+            NumericResult = (long)(_resultKind switch
             {
                 NoResponseKeysChangedKind => WriteEffect.Changed,
                 NoResponseKeysUnchangedKind => WriteEffect.Unchanged,
@@ -97,8 +97,8 @@ internal struct SessionSlot
         writer.WriteVarint(Sequence);
         if (Sequence == 0)
             return;
-        writer.WriteByte(_kind);
-        if (_kind is ResponseKind or RefusedKind)
+        writer.WriteByte(_resultKind);
+        if (_resultKind is ResponseKind or RefusedKind)
             writer.WriteBytes(_response.Span);
         else
             writer.WriteVarint(_revision);
@@ -109,8 +109,8 @@ internal struct SessionSlot
         SessionSlot slot = new() { Sequence = reader.ReadVarint(long.MaxValue) };
         if (slot.Sequence == 0)
             return slot;
-        slot._kind = reader.ReadByte();
-        if (slot._kind is ResponseKind or RefusedKind)
+        slot._resultKind = reader.ReadByte();
+        if (slot._resultKind is ResponseKind or RefusedKind)
             slot._response = reader.ReadBytes();
         else
             slot._revision = reader.ReadVarint(long.MaxValue);

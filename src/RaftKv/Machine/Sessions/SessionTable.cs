@@ -9,7 +9,7 @@ namespace RaftKv.Machine;
 /// </summary>
 /// <remarks>
 /// The least recently used session is evicted when there are more than <see cref="SessionsMax"/>, or when their total size exceeds
-/// <see cref="BytesMax"/>.
+/// <see cref="TotalBytesMax"/>.
 /// </remarks>
 internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
 {
@@ -17,15 +17,15 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     public const int SessionsMax = 1000;
 
     /// <summary>The memory limit for all sessions, and roughly their limit in the store. It is part of the format.</summary>
-    public const long BytesMax = 32 * 1024 * 1024;
+    public const long TotalBytesMax = 32 * 1024 * 1024;
 
     /// <summary>The limit for one session's responses. Beyond it, a slot keeps only that its write was applied. It is part of the format.</summary>
-    public const long ResponseBytesMax = 2 * 1024 * 1024;
+    public const long ResponseBytesPerSessionMax = 2 * 1024 * 1024;
 
     private const int BlobsPerPage = 1024;
 
-    private readonly Dictionary<long, Session> _sessions = [];
-    private readonly List<Session> _changedSessions = [];
+    private readonly Dictionary<long, DeduplicationSession> _sessions = [];
+    private readonly List<DeduplicationSession> _changedSessions = [];
     private readonly FieldWriter _writer = new();
     private long _totalBytes;
 
@@ -39,10 +39,10 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
             IReadOnlyList<NamedBlob> page = transaction.ListBlobs(BlobNames.SessionPrefix.Span, afterName.Span, BlobsPerPage);
             foreach (NamedBlob blob in page)
             {
-                (long id, int group) = BlobNames.ParseSession(blob.Name.Span);
-                if (!table._sessions.TryGetValue(id, out Session? session))
-                    table._sessions.Add(id, session = new Session(id));
-                session.LoadGroup(group, blob.Value);
+                (long id, int blockIndex) = BlobNames.ParseSession(blob.Name.Span);
+                if (!table._sessions.TryGetValue(id, out DeduplicationSession? session))
+                    table._sessions.Add(id, session = new DeduplicationSession(id));
+                session.LoadBlock(blockIndex, blob.Value);
             }
             if (page.Count < BlobsPerPage)
                 break;
@@ -52,35 +52,36 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
         return table;
     }
 
-    public Session? Find(long id) => _sessions.GetValueOrDefault(id);
+    public DeduplicationSession? Find(long id) => _sessions.GetValueOrDefault(id);
 
     /// <summary>Creates a session. If the table is full, it evicts the least recently used one.</summary>
-    public Session Create(long id, MvccWriteTransaction transaction)
+    public DeduplicationSession Create(long id, MvccWriteTransaction transaction)
     {
         if (_sessions.Count == sessionsMax)
             EvictOldest(transaction);
-        Session session = new(id);
+        DeduplicationSession session = new(id);
         _sessions.Add(id, session);
         return session;
     }
 
     /// <summary>Records the last write of a session's slot, and its log entry.</summary>
-    public void SetSlot(Session session, int slotIndex, in SessionSlot lastWrite, long logIndex, MvccWriteTransaction transaction)
+    public void SetSlot(DeduplicationSession session, int slotIndex, in SessionSlot lastWrite, long logIndex, MvccWriteTransaction transaction)
     {
         long bytesBefore = session.SizeBytes;
-        bool hasRoom = session.ResponseBytes - session[slotIndex].ResponseBytes + lastWrite.ResponseBytes <= ResponseBytesMax;
+        bool hasRoom =
+            session.CachedResponseBytes - session[slotIndex].CachedResponseBytes + lastWrite.CachedResponseBytes <= ResponseBytesPerSessionMax;
         if (session.SetSlot(slotIndex, hasRoom ? lastWrite : lastWrite.WithoutResponse(), logIndex))
             _changedSessions.Add(session);
         _totalBytes += session.SizeBytes - bytesBefore;
         // A single session never exceeds the limit, so the current one is not evicted.
-        while (_totalBytes > BytesMax)
+        while (_totalBytes > TotalBytesMax)
             EvictOldest(transaction);
     }
 
     /// <summary>Drops the kept responses that contain keys or values. A retry then learns only whether its write changed a key.</summary>
     public void DropKeyValueResponses()
     {
-        foreach (Session session in _sessions.Values.OrderBy(static session => session.Id))
+        foreach (DeduplicationSession session in _sessions.Values.OrderBy(static session => session.Id))
         {
             long bytesBefore = session.SizeBytes;
             if (session.DropKeyValueResponses())
@@ -92,18 +93,18 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     /// <summary>Writes the sessions that the batch has changed to the store.</summary>
     public void Save(MvccWriteTransaction transaction)
     {
-        foreach (Session session in _changedSessions)
+        foreach (DeduplicationSession session in _changedSessions)
             session.Save(transaction, _writer);
         _changedSessions.Clear();
     }
 
     private void EvictOldest(MvccWriteTransaction transaction)
     {
-        Session session = _sessions.Values.MinBy(session => session.LastUsedIndex)!;
+        DeduplicationSession session = _sessions.Values.MinBy(session => session.LastUsedLogIndex)!;
         _sessions.Remove(session.Id);
         _totalBytes -= session.SizeBytes;
         _changedSessions.Remove(session);
-        for (int group = 0; group < session.GroupCount; group++)
-            transaction.DeleteBlob(BlobNames.Session(session.Id, group));
+        for (int blockIndex = 0; blockIndex < session.BlockCount; blockIndex++)
+            transaction.DeleteBlob(BlobNames.Session(session.Id, blockIndex));
     }
 }

@@ -5,11 +5,11 @@ namespace RaftKv.Machine;
 /// <summary>The progress of a restore through the log. It is stored from the first piece until the last, so that any leader can resume.</summary>
 internal sealed class BackupLoadProgress
 {
-    /// <inheritdoc cref="LoadBackupCommand.Source"/>
+    /// <inheritdoc cref="LoadBackupCommand.StreamId"/>
     public required ReadOnlyMemory<byte> Source { get; init; }
 
     /// <summary>The number of bytes applied so far.</summary>
-    public long Offset { get; init; }
+    public long AppliedBytes { get; init; }
 
     /// <summary>The store's revision after those bytes. A different revision shows that another write has intervened.</summary>
     public long Revision { get; init; } = 1;
@@ -28,17 +28,17 @@ internal sealed class BackupLoadProgress
         return new BackupLoadProgress
         {
             Source = reader.ReadBytes(),
-            Offset = reader.ReadVarint(long.MaxValue),
+            AppliedBytes = reader.ReadVarint(long.MaxValue),
             Revision = reader.ReadVarint(long.MaxValue),
             NextSubRevision = (int)reader.ReadVarint(int.MaxValue),
             PartialEntry = reader.ReadBytes(),
         };
     }
 
-    public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>
+    public ReadOnlyMemory<byte> Encode() => FieldWriter.MeasureAndWrite(writer =>
     {
         writer.WriteBytes(Source.Span);
-        writer.WriteVarint(Offset);
+        writer.WriteVarint(AppliedBytes);
         writer.WriteVarint(Revision);
         writer.WriteVarint(NextSubRevision);
         writer.WriteBytes(PartialEntry.Span);

@@ -17,7 +17,7 @@ internal static class BlobNames
     private const byte EndedLeaseKind = 9;
 
     /// <summary>The maximum length of a name.</summary>
-    public const int BytesMax = 128;
+    public const int NameBytesMax = 128;
 
     /// <summary>The name of the record in which the leader tracks its backups.</summary>
     public const string BackupRecordName = "raftkv/backup";
@@ -26,10 +26,10 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> LeasePrefix { get; } = new byte[] { LeaseKind };
 
     /// <summary>The name prefix of the leases in <see cref="TtlLeaseIdRange"/>.</summary>
-    public static ReadOnlyMemory<byte> ExpiryLeasePrefix { get; } = Lease(TtlLeaseIdRange.FirstId).AsMemory(0, 1 + TtlLeaseIdRange.PrefixBytes);
+    public static ReadOnlyMemory<byte> TtlLeasePrefix { get; } = Lease(TtlLeaseIdRange.FirstId).AsMemory(0, 1 + TtlLeaseIdRange.SharedIdPrefixBytes);
 
     /// <summary>The name of the <see cref="ClusterClockRecord"/>.</summary>
-    public static ReadOnlyMemory<byte> Clock { get; } = new byte[] { ClockKind };
+    public static ReadOnlyMemory<byte> ClusterClock { get; } = new byte[] { ClockKind };
 
     /// <summary>The name of a lease: its ID, big-endian.</summary>
     public static byte[] Lease(long id) => NameWithNumber(LeaseKind, id);

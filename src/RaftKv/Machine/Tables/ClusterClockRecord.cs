@@ -6,20 +6,20 @@ namespace RaftKv.Machine;
 /// <summary>The last replicated reading of the cluster's clock. Stored deadlines of leases are times on this clock.</summary>
 /// <param name="Index">The log entry that wrote the reading, or 0 if there was none.</param>
 /// <param name="Reading">The reading.</param>
-internal sealed record ClusterClockRecord(long Index, ClockReading Reading)
+internal sealed record ClusterClockRecord(long Index, ClusterClockReading Reading)
 {
-    public static ClusterClockRecord None { get; } = new(0, new ClockReading(default, []));
+    public static ClusterClockRecord None { get; } = new(0, new ClusterClockReading(default, []));
 
-    public static ClusterClockRecord Read(MvccReadTransaction view) => Decode(view.GetBlob(BlobNames.Clock.Span));
+    public static ClusterClockRecord Read(MvccReadTransaction view) => Decode(view.GetBlob(BlobNames.ClusterClock.Span));
 
     /// <summary>Removes the wall clocks from a restored store. They belong to the members of another cluster.</summary>
     public static void ForgetWallClocks(MvccWriteTransaction batch)
     {
-        if (batch.GetBlob(BlobNames.Clock.Span) is { } blob)
-            new ClusterClockRecord(0, new ClockReading(Decode(blob).Reading.Time, [])).Write(batch);
+        if (batch.GetBlob(BlobNames.ClusterClock.Span) is { } blob)
+            new ClusterClockRecord(0, new ClusterClockReading(Decode(blob).Reading.Time, [])).Write(batch);
     }
 
-    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Clock.Span, FieldWriter.Write(writer =>
+    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.ClusterClock.Span, FieldWriter.MeasureAndWrite(writer =>
     {
         writer.WriteVarint(Index);
         Reading.Write(writer);
@@ -30,7 +30,7 @@ internal sealed record ClusterClockRecord(long Index, ClockReading Reading)
         if (blob is null)
             return None;
         FieldReader reader = new(blob);
-        ClusterClockRecord record = new(reader.ReadVarint(long.MaxValue), ClockReading.Read(ref reader));
+        ClusterClockRecord record = new(reader.ReadVarint(long.MaxValue), ClusterClockReading.Read(ref reader));
         Invariant.Check(reader.IsFullyRead);
         return record;
     }

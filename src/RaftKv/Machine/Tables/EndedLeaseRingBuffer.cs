@@ -20,8 +20,8 @@ internal static class EndedLeaseRingBuffer
         if (batch.GetBlob(BackupRecordBlobName) is null)
             return;
         long slot = batch.GetBlob(BlobNames.NextEndedLeaseSlot.Span) is { } nextSlotBlob ? new FieldReader(nextSlotBlob).ReadVarint(CountMax) : 0;
-        batch.PutBlob(BlobNames.NextEndedLeaseSlot.Span, FieldWriter.Write(writer => writer.WriteVarint((slot + 1) % CountMax)).Span);
-        batch.PutBlob(BlobNames.EndedLease(slot), FieldWriter.Write(writer =>
+        batch.PutBlob(BlobNames.NextEndedLeaseSlot.Span, FieldWriter.MeasureAndWrite(writer => writer.WriteVarint((slot + 1) % CountMax)).Span);
+        batch.PutBlob(BlobNames.EndedLease(slot), FieldWriter.MeasureAndWrite(writer =>
         {
             writer.WriteInt64(leaseId);
             writer.WriteVarint(timeToLive);

@@ -13,13 +13,13 @@ internal sealed record ErasureRecord(long RequestedRevision, long Revision, stri
     public static ErasureRecord None { get; } = new(0, 0, "");
 
     /// <summary>The revision of a request that has not become an erasure yet, or 0.</summary>
-    public long PendingRevision => RequestedRevision > Revision ? RequestedRevision : 0;
+    public long PendingRequestRevision => RequestedRevision > Revision ? RequestedRevision : 0;
 
     public static ErasureRecord Read(MvccReadTransaction view) => Decode(view.GetBlob(BlobNames.Erasure.Span));
 
     public static ErasureRecord Read(MvccWriteTransaction batch) => Decode(batch.GetBlob(BlobNames.Erasure.Span));
 
-    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Erasure.Span, FieldWriter.Write(writer =>
+    public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Erasure.Span, FieldWriter.MeasureAndWrite(writer =>
     {
         writer.WriteVarint(RequestedRevision);
         writer.WriteVarint(Revision);

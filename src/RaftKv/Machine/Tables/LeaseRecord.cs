@@ -5,31 +5,31 @@ namespace RaftKv.Machine;
 
 /// <summary>The stored state of a lease. Times are in milliseconds.</summary>
 /// <param name="TimeToLiveMillis">How long the lease lasts without a renewal.</param>
-/// <param name="GrantIndex">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
+/// <param name="GrantLogIndex">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
 /// <param name="RemainingMillis">
 /// The time that a new leader gives a lease without a deadline. It is the full time to live if the leader renews the lease without log entries,
 /// because a renewal may just have happened.
 /// </param>
-/// <param name="Deadline">
+/// <param name="DeadlineClusterMillis">
 /// From format 6 on: a time on the cluster's clock that no acknowledged renewal exceeds. Null if the lease is renewed without log entries.
 /// </param>
-internal readonly record struct LeaseRecord(long TimeToLiveMillis, long GrantIndex, long RemainingMillis, long? Deadline = null)
+internal readonly record struct LeaseRecord(long TimeToLiveMillis, long GrantLogIndex, long RemainingMillis, long? DeadlineClusterMillis = null)
 {
     private const int LeasesPerPage = 4096;
 
     /// <summary>The remaining time at a time on the cluster's clock. It is negative for an overdue lease.</summary>
     public long RemainingMillisAt(long clusterTime) =>
-        Deadline is { } deadline ? Math.Min(TimeToLiveMillis, deadline - clusterTime) : RemainingMillis;
+        DeadlineClusterMillis is { } deadline ? Math.Min(TimeToLiveMillis, deadline - clusterTime) : RemainingMillis;
 
     public ReadOnlyMemory<byte> Encode()
     {
         LeaseRecord record = this;
-        return FieldWriter.Write(writer =>
+        return FieldWriter.MeasureAndWrite(writer =>
         {
             writer.WriteVarint(record.TimeToLiveMillis);
-            writer.WriteVarint(record.GrantIndex);
+            writer.WriteVarint(record.GrantLogIndex);
             writer.WriteVarint(record.RemainingMillis);
-            if (record.Deadline is { } deadline)
+            if (record.DeadlineClusterMillis is { } deadline)
                 writer.WriteVarint(deadline);
         });
     }
@@ -55,7 +55,7 @@ internal readonly record struct LeaseRecord(long TimeToLiveMillis, long GrantInd
         FieldReader reader = new(bytes);
         LeaseRecord record = new(reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue));
         if (reader.RemainingBytes > 0)
-            record = record with { Deadline = reader.ReadVarint(long.MaxValue) };
+            record = record with { DeadlineClusterMillis = reader.ReadVarint(long.MaxValue) };
         Invariant.Check(reader.IsFullyRead);
         return record;
     }

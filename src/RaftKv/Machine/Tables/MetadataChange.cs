@@ -20,7 +20,7 @@ internal enum MetadataChangeKind : byte
 internal readonly record struct MetadataChange(MetadataChangeKind Kind, long Revision)
 {
     /// <summary>The name of the record, or the key.</summary>
-    public byte[] Name { get; init; } = [];
+    public byte[] RecordNameOrKey { get; init; } = [];
 
     public byte[] Value { get; init; } = [];
 

@@ -11,7 +11,7 @@ namespace RaftKv.Machine;
 internal sealed class MetadataChangeJournal(string ignoredRecordName)
 {
     private const long BytesMax = 2 << 20;
-    private const int OverheadBytes = 96;
+    private const int OverheadBytesPerChange = 96;
 
     private readonly Lock _lock = new();
     private Queue<(long Index, MetadataChange Change)> _changes = new();
@@ -19,7 +19,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     private long _totalBytes;
 
     // Every change after this log entry is known, up to the command that is running.
-    private long _completeAfterIndex;
+    private long _gaplessAfterLogIndex;
     private long _currentLogIndex;
 
     /// <summary>
@@ -33,7 +33,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
             if (_store != store)
             {
                 _changes.Clear();
-                (_store, _totalBytes, _completeAfterIndex, _currentLogIndex) = (store, 0, appliedIndex, appliedIndex);
+                (_store, _totalBytes, _gaplessAfterLogIndex, _currentLogIndex) = (store, 0, appliedIndex, appliedIndex);
             }
             else if (_currentLogIndex > appliedIndex)
             {
@@ -46,10 +46,10 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     public void BeginCommand(long index) => _currentLogIndex = index;
 
     /// <summary>Called for a command whose changes are not recorded. The journal is then complete only after that command.</summary>
-    public void MarkGap()
+    public void MarkCommandUnrecorded()
     {
         lock (_lock)
-            _completeAfterIndex = _currentLogIndex;
+            _gaplessAfterLogIndex = _currentLogIndex;
     }
 
     public void AddRecordChanges(IReadOnlyList<RecordChange> changes, long revision)
@@ -58,7 +58,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
         {
             Add(new MetadataChange(change.IsDeletion ? MetadataChangeKind.RecordDeleted : MetadataChangeKind.RecordPut, revision)
             {
-                Name = KeyRange.ToUtf8(change.Name), Value = change.Value.ToArray(),
+                RecordNameOrKey = KeyRange.ToUtf8(change.Name), Value = change.Value.ToArray(),
             });
         }
     }
@@ -73,10 +73,10 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     /// Records a put of an empty value. Keys under <c>raftkv/</c> are skipped: a restore handles them itself, and replicated objects write an empty
     /// value with every command.
     /// </summary>
-    public void AddPutIfEmpty(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
+    public void AddPutIfValueEmpty(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
     {
         if (value.IsEmpty && !key.StartsWith("raftkv/"u8))
-            Add(new MetadataChange(MetadataChangeKind.EmptyPut, revision) { Name = key.ToArray() });
+            Add(new MetadataChange(MetadataChangeKind.EmptyPut, revision) { RecordNameOrKey = key.ToArray() });
     }
 
     /// <summary>The changes after a log entry and before a revision, in order; null if some are not known.</summary>
@@ -84,13 +84,13 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     {
         lock (_lock)
         {
-            return _store != store || _completeAfterIndex > afterIndex
+            return _store != store || _gaplessAfterLogIndex > afterIndex
                 ? null
                 : [.. _changes.Where(entry => entry.Index > afterIndex && entry.Change.Revision < beforeRevision).Select(entry => entry.Change)];
         }
     }
 
-    private static long BytesOf(in MetadataChange change) => OverheadBytes + change.Name.Length + change.Value.Length;
+    private static long BytesOf(in MetadataChange change) => OverheadBytesPerChange + change.RecordNameOrKey.Length + change.Value.Length;
 
     private void Add(in MetadataChange change)
     {
@@ -100,7 +100,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
             for (_totalBytes += BytesOf(change); _totalBytes > BytesMax;)
             {
                 (long index, MetadataChange oldestChange) = _changes.Dequeue();
-                (_completeAfterIndex, _totalBytes) = (Math.Max(_completeAfterIndex, index), _totalBytes - BytesOf(oldestChange));
+                (_gaplessAfterLogIndex, _totalBytes) = (Math.Max(_gaplessAfterLogIndex, index), _totalBytes - BytesOf(oldestChange));
             }
         }
     }

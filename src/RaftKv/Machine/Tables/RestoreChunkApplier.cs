@@ -19,8 +19,9 @@ internal static class RestoreChunkApplier
     public static StoreCommandStatus Apply(MvccWriteTransaction batch, StoredLeaseTable leases, LoadBackupCommand command, long logIndex)
     {
         BackupLoadProgress progress = BackupLoadProgress.Decode(batch.GetBlob(BlobNames.RestoreProgress.Span))
-            ?? new BackupLoadProgress { Source = command.Source };
-        if (progress.Offset != command.Offset || progress.Revision != batch.Revision || !progress.Source.Span.SequenceEqual(command.Source.Span))
+            ?? new BackupLoadProgress { Source = command.StreamId };
+        if (progress.AppliedBytes != command.Offset || progress.Revision != batch.Revision
+            || !progress.Source.Span.SequenceEqual(command.StreamId.Span))
             return StoreCommandStatus.RecordChanged;
         List<BackupEntry> entries = [];
         if (ParsePiece(progress, command.Piece, entries) is not { } newProgress)
@@ -29,9 +30,9 @@ internal static class RestoreChunkApplier
         foreach (BackupEntry entry in entries)
         {
             if (entry.Kind == BackupEntryKind.Version)
-                batch.Load(entry.ToVersion());
+                batch.Load(entry.ToStoredVersion());
             else if (entry.Kind == BackupEntryKind.Lease)
-                leases.TryGrant(entry.LeaseId, entry.TimeToLiveMillis, logIndex, entry.RemainingMillis);
+                leases.TryGrant(entry.LeaseId, entry.TimeToLiveMillis, logIndex, entry.LeaseRemainingMillis);
             else if (entry.Kind == BackupEntryKind.Record)
                 batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecordTable.Encode(entry.Value.Span, RestoredRecordVersion));
             else if (entry.Kind == BackupEntryKind.End)
@@ -72,7 +73,7 @@ internal static class RestoreChunkApplier
         }
         return new BackupLoadProgress
         {
-            Source = progress.Source, Offset = progress.Offset + piece.Length, Revision = nextPosition.Revision,
+            Source = progress.Source, AppliedBytes = progress.AppliedBytes + piece.Length, Revision = nextPosition.Revision,
             NextSubRevision = nextPosition.SubRevision,
             PartialEntry = unparsedBytes,
         };

@@ -14,9 +14,9 @@ internal sealed class StoredAlarmTable(MvccWriteTransaction transaction, IReadOn
     public IReadOnlyList<StoreAlarm> ActiveAlarms { get; private set; } = activeAlarms;
 
     /// <summary>Returns the kind of the alarm that rejects a command, or null if there is none.</summary>
-    public static AlarmKind? FindBlockingAlarm(StoreCommand command, IReadOnlyList<StoreAlarm> alarms) => alarms.Count == 0 || !command.GrowsStore
+    public static AlarmKind? FindBlockingAlarm(StoreCommand command, IReadOnlyList<StoreAlarm> alarms) => alarms.Count == 0 || !command.CanGrowStore
         ? null
-        : command.ReserveUse == SpaceReserveUse.None ? alarms[0].Kind
+        : command.ReserveUse == ReservedSpaceAccessReason.None ? alarms[0].Kind
         : alarms.FirstOrDefault(static alarm => alarm.Kind != AlarmKind.NoSpace)?.Kind;
 
     /// <summary>The alarms of a store, by kind and member.</summary>

@@ -68,7 +68,7 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
             if (transaction.GetBlob(BlobNames.Lease(remainingTime.LeaseId)) is not { } leaseBlob)
                 continue;
             LeaseRecord record = LeaseRecord.Decode(leaseBlob);
-            if (record.GrantIndex != remainingTime.GrantIndex)
+            if (record.GrantLogIndex != remainingTime.GrantIndex)
                 continue;
             if (remainingTime.RemainingMillis == LeaseRemainingTime.UnusedLeaseMarker)
             {
@@ -80,12 +80,12 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
             }
             if (remainingTime.RemainingMillis > 0)
             {
-                long? now = command.Clock?.Time.MillisForLease(remainingTime.LeaseId);
+                long? now = command.Clock?.Time.MillisOnClockOfLease(remainingTime.LeaseId);
                 long? deadline = remainingTime.RemainingMillis < LeaseRemainingTime.NoDeadline ? now + remainingTime.RemainingMillis : null;
                 LeaseRecord updatedRecord = record with
                 {
                     RemainingMillis = Math.Min(remainingTime.RemainingMillis, record.TimeToLiveMillis),
-                    Deadline = deadline,
+                    DeadlineClusterMillis = deadline,
                 };
                 Write(remainingTime.LeaseId, updatedRecord);
                 if (updatedRecord.RemainingMillis > record.RemainingMillisAt(now ?? 0))

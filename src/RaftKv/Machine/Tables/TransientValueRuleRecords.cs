@@ -18,7 +18,7 @@ internal static class TransientValueRuleRecords
     /// <summary>The change that adds a rule.</summary>
     public static RecordChange CreateAddChange(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix)
     {
-        ReadOnlyMemory<byte> rule = FieldWriter.Write(writer =>
+        ReadOnlyMemory<byte> rule = FieldWriter.MeasureAndWrite(writer =>
         {
             writer.WriteBytes(keyPrefix.Span);
             writer.WriteBytes(valuePrefix.Span);

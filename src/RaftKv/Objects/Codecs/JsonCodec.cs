@@ -104,7 +104,8 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
             : null;
     }
 
-    public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.FullStateTypeInfo);
+    public override void WriteJson(TState state, Stream destination) =>
+        JsonSerializer.Serialize(destination, state, contract.StateTypeInfoWithEmptyValues);
 
     private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommandType commandType) =>
         (ICommand<TState>?)JsonSerializer.Deserialize(json, commandType.Info) ?? throw new JsonException(

@@ -11,7 +11,7 @@ internal interface IObjectReplicaRunner
     long Id { get; }
 
     /// <summary>The latest state version that the replica supports. Null while it has a fault, so that it does not block a migration.</summary>
-    int? LatestVersion { get; }
+    int? SupportedStateVersionMax { get; }
 
     /// <summary>Schedules the replica to check the store for changes. Does not block.</summary>
     void Wake();
@@ -31,5 +31,5 @@ internal interface IObjectReplicaRunner
     string GetCommandName(ReadOnlySpan<byte> command);
 
     /// <summary>Serializes the state as JSON once the replica has reached the store's present revision.</summary>
-    Task<SerializedState> ReadJsonAsync(CancellationToken cancellationToken);
+    Task<SerializedState> ReadStateAsJsonAsync(CancellationToken cancellationToken);
 }

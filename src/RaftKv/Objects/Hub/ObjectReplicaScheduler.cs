@@ -30,11 +30,11 @@ internal sealed class ObjectReplicaScheduler
 
     public ObjectReplicaScheduler(ObjectHostServices host)
     {
-        Host = host;
-        Prober = new ObjectVersionProber(host.Node, RespondToProbe);
+        HostServices = host;
+        Prober = new ObjectVersionProber(host.Node, RespondToVersionProbe);
     }
 
-    public ObjectHostServices Host { get; }
+    public ObjectHostServices HostServices { get; }
 
     public ObjectVersionProber Prober { get; }
 
@@ -51,8 +51,8 @@ internal sealed class ObjectReplicaScheduler
             _snapshotActionsOfDisposedObjects.Remove(runner.Name);
             if (_timer is not null)
                 return;
-            _timer = Host.Node.Time.CreateTimer(static self => ((ObjectReplicaScheduler)self!).Tick(), this, TickInterval, TickInterval);
-            Host.Signal.Changed += OnStoreChanged;
+            _timer = HostServices.Node.Time.CreateTimer(static self => ((ObjectReplicaScheduler)self!).Tick(), this, TickInterval, TickInterval);
+            HostServices.Signal.Changed += OnStoreChanged;
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class ObjectReplicaScheduler
             (_runners, _activeRunners) = (Array.FindAll(_runners, other => other != runner), Array.FindAll(_activeRunners, other => other != runner));
             if (_runners.Length > 0)
                 return;
-            Host.Signal.Changed -= OnStoreChanged;
+            HostServices.Signal.Changed -= OnStoreChanged;
             _timer?.Dispose();
             _timer = null;
         }
@@ -93,9 +93,9 @@ internal sealed class ObjectReplicaScheduler
             foreach (IObjectReplicaRunner runner in _runners)
                 snapshotActions.Add(runner.SnapshotBeforeStopAsync);
         }
-        if (snapshotActions.Count == 0 || timeout <= TimeSpan.Zero || Host.Node.Status.StopReason is not null)
+        if (snapshotActions.Count == 0 || timeout <= TimeSpan.Zero || HostServices.Node.Status.StopReason is not null)
             return;
-        using CancellationTokenSource timeoutSource = new(timeout, Host.Node.Time);
+        using CancellationTokenSource timeoutSource = new(timeout, HostServices.Node.Time);
         await Task.WhenAll(snapshotActions.Select(takeSnapshot => takeSnapshot(timeoutSource.Token))).InPlace();
     }
 
@@ -103,7 +103,7 @@ internal sealed class ObjectReplicaScheduler
     /// <param name="runner">The replica.</param>
     /// <param name="appliedRevision">The revision that the replica has reached.</param>
     /// <param name="storeGeneration">The store's restart count when the replica read that revision.</param>
-    public void Park(IObjectReplicaRunner runner, long appliedRevision, long storeGeneration)
+    public void ParkUntilOwnKeysChange(IObjectReplicaRunner runner, long appliedRevision, long storeGeneration)
     {
         lock (_lock)
         {
@@ -115,7 +115,7 @@ internal sealed class ObjectReplicaScheduler
             (_parkedRunnersByName.GetValueOrDefault(runner.Name) ?? (_parkedRunnersByName[runner.Name] = [])).Add(
                 new ParkedRunner(runner, appliedRevision));
         }
-        BeginScan();
+        BeginChangeScan();
     }
 
     /// <summary>Makes a replica active again, so that it is woken for every change.</summary>
@@ -141,8 +141,8 @@ internal sealed class ObjectReplicaScheduler
             runner.Wake();
     }
 
-    private ObjectVersionProber.ProbeResponse RespondToProbe(string name) =>
-        new(_runners.Where(entry => entry.Name == name).Min(static entry => entry.LatestVersion));
+    private ObjectVersionProber.ProbeResponse RespondToVersionProbe(string name) =>
+        new(_runners.Where(entry => entry.Name == name).Min(static entry => entry.SupportedStateVersionMax));
 
     private void Tick()
     {
@@ -153,22 +153,22 @@ internal sealed class ObjectReplicaScheduler
 
     private void OnStoreChanged()
     {
-        foreach (IObjectReplicaRunner runner in Host.Signal.CloseReason is null ? _activeRunners : _runners)
+        foreach (IObjectReplicaRunner runner in HostServices.Signal.CloseReason is null ? _activeRunners : _runners)
             runner.Wake();
         if (_activeRunners.Length < _runners.Length)
-            BeginScan();
+            BeginChangeScan();
     }
 
-    private void BeginScan()
+    private void BeginChangeScan()
     {
         lock (_lock)
         {
-            bool isBehind = _scannedRevision < Host.Signal.Revision || _scannedStoreGeneration != Host.Signal.StoreGeneration;
-            if (_isScanning || !isBehind || _parkedRunnersByName.Count == 0 || Host.Signal.CloseReason is not null)
+            bool isBehind = _scannedRevision < HostServices.Signal.Revision || _scannedStoreGeneration != HostServices.Signal.StoreGeneration;
+            if (_isScanning || !isBehind || _parkedRunnersByName.Count == 0 || HostServices.Signal.CloseReason is not null)
                 return;
             _isScanning = true;
         }
-        Host.Node.ContinueRead(ScanStoreChanges);
+        HostServices.Node.ContinueRead(ScanStoreChanges);
     }
 
     private void ScanStoreChanges()
@@ -176,7 +176,7 @@ internal sealed class ObjectReplicaScheduler
         long scannedRevision;
         lock (_lock)
             scannedRevision = _scannedRevision;
-        (long storeGeneration, long revision) = (Host.Signal.StoreGeneration, Host.Signal.Revision);
+        (long storeGeneration, long revision) = (HostServices.Signal.StoreGeneration, HostServices.Signal.Revision);
         ChangeBatch? changes = TryReadChanges(scannedRevision);
         List<ParkedRunner> runnersToWake = [];
         lock (_lock)
@@ -194,15 +194,15 @@ internal sealed class ObjectReplicaScheduler
             else if (_scannedRevision == scannedRevision)
             {
                 foreach (StoreChange change in changes.Changes)
-                    runnersToWake.AddRange(MarkAffected(change));
+                    runnersToWake.AddRange(MarkAffectedRunners(change));
                 _scannedRevision = changes.NextRevision - 1;
             }
         }
         runnersToWake.ForEach(static entry => entry.Runner.Wake());
-        BeginScan();
+        BeginChangeScan();
     }
 
-    private IEnumerable<ParkedRunner> MarkAffected(StoreChange change)
+    private IEnumerable<ParkedRunner> MarkAffectedRunners(StoreChange change)
     {
         string name = Encoding.UTF8.GetString(change.Current.Key.Span[ObjectKeyLayout.RootPrefix.Length..]).Split('/')[0];
         foreach (ParkedRunner parkedRunner in _parkedRunnersByName.GetValueOrDefault(name) ?? [])
@@ -219,7 +219,7 @@ internal sealed class ObjectReplicaScheduler
     {
         try
         {
-            return Host.Reader.Read(view => view.Revision <= afterRevision || afterRevision + 1 < view.CompactedRevision
+            return HostServices.Reader.Read(view => view.Revision <= afterRevision || afterRevision + 1 < view.CompactedRevision
                 ? null
                 : view.ReadChanges(
                     new ChangeQuery { FromRevision = afterRevision + 1, Key = AllObjectKeys.Start, RangeEnd = AllObjectKeys.End!.Value }))

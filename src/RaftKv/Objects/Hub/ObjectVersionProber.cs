@@ -57,7 +57,7 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
         }
     }
 
-    private static ReadOnlyMemory<byte> Encode(long requestId, bool isResponse, Action<FieldWriter> body) => FieldWriter.Write(writer =>
+    private static ReadOnlyMemory<byte> Encode(long requestId, bool isResponse, Action<FieldWriter> body) => FieldWriter.MeasureAndWrite(writer =>
     {
         writer.WriteByte(DatagramKind);
         writer.WriteInt64(requestId);
@@ -65,16 +65,16 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
         body(writer);
     });
 
-    /// <param name="LatestVersion">
-    /// The lowest <see cref="IObjectReplicaRunner.LatestVersion"/> among the member's replicas of the object, or null if it runs none.
+    /// <param name="SupportedStateVersionMax">
+    /// The lowest <see cref="IObjectReplicaRunner.SupportedStateVersionMax"/> among the member's replicas of the object, or null if it runs none.
     /// </param>
-    internal sealed record ProbeResponse(int? LatestVersion)
+    internal sealed record ProbeResponse(int? SupportedStateVersionMax)
     {
         public void Write(FieldWriter writer)
         {
             writer.WriteInt64(0);
-            writer.WriteFlag(LatestVersion is not null);
-            if (LatestVersion is { } version)
+            writer.WriteFlag(SupportedStateVersionMax is not null);
+            if (SupportedStateVersionMax is { } version)
                 writer.WriteVarint(version);
         }
     }

@@ -29,7 +29,7 @@ internal sealed class JsonDefaultValueOmitter
     {
         if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsAbstract)
             return;
-        object? instance = InvokeOrNull(() => Construct(info));
+        object? instance = InvokeOrNull(() => CreateInstance(info));
         foreach (JsonPropertyInfo property in info.Properties)
         {
             if (property is not { Get: not null, IsExtensionData: false }
@@ -84,7 +84,7 @@ internal sealed class JsonDefaultValueOmitter
                 || (condition == JsonIgnoreCondition.WhenWritingNull && ValueOrDefault(null, property.PropertyType) is null));
     }
 
-    private static object? Construct(JsonTypeInfo info) => info.CreateObject?.Invoke()
+    private static object? CreateInstance(JsonTypeInfo info) => info.CreateObject?.Invoke()
         ?? (info.ConstructorAttributeProvider is ConstructorInfo constructor
         ? constructor.Invoke([.. constructor.GetParameters().Select(
             static parameter => ValueOrDefault(parameter.ParameterType == typeof(string) ? "" : null, parameter.ParameterType))])

@@ -36,7 +36,7 @@ internal sealed class ObjectJsonContract<TState>
         };
         fullOptions.MakeReadOnly();
         storageOptions.MakeReadOnly();
-        FullStateTypeInfo = fullOptions.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
+        StateTypeInfoWithEmptyValues = fullOptions.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
             ? (JsonTypeInfo<TState>)state
             : throw new ArgumentException(MissingTypeMessage(typeof(TState)));
         StateTypeInfo = (JsonTypeInfo<TState>)storageOptions.GetTypeInfo(typeof(TState));
@@ -59,12 +59,12 @@ internal sealed class ObjectJsonContract<TState>
         defaultValueOmitter.IsDisabled = types.Any(
             static owner => owner.Properties.Any(property => JsonRoundTripValidator.IsPopulatedInPlace(property, owner)
             && owner.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? propertyInfo) && propertyInfo.Kind == JsonTypeInfoKind.Object));
-        Schema = new SchemaBuilder(fullOptions, defaultValueOmitter).Build(
+        Schema = new ObjectSchemaBuilder(fullOptions, defaultValueOmitter).Build(
             StateTypeInfo, commands.Select(static command => (command.Name, command.Info)));
         SchemaBytes = Schema.Write();
         bool hasConverters = types.Any(static info => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly
             || info.Properties.Any(static property => property.CustomConverter is not null));
-        string? initialStateWarning = CheckInitialState(hasConverters);
+        string? initialStateWarning = CheckInitialStateRoundTrip(hasConverters);
         SerializationWarnings = JsonRoundTripValidator.FindWarnings(StateTypeInfo) ?? initialStateWarning;
     }
 
@@ -74,7 +74,7 @@ internal sealed class ObjectJsonContract<TState>
     public JsonTypeInfo<TState> StateTypeInfo { get; }
 
     /// <summary>Serializes the state including empty values.</summary>
-    public JsonTypeInfo<TState> FullStateTypeInfo { get; }
+    public JsonTypeInfo<TState> StateTypeInfoWithEmptyValues { get; }
 
     public JsonCommandType[] CommandTypes { get; }
 
@@ -104,7 +104,7 @@ internal sealed class ObjectJsonContract<TState>
 
     // Round-trips a new state. Throws only for states that release 4ad1ca47 also rejected. Any other state must still open, because it may have
     // stored commands, so its problem is returned as a warning.
-    private string? CheckInitialState(bool hasConverters)
+    private string? CheckInitialStateRoundTrip(bool hasConverters)
     {
         TState initialState = new();
         bool throwsOnFailure = StateTypeInfo.CreateObject is not null;
@@ -112,11 +112,11 @@ internal sealed class ObjectJsonContract<TState>
         try
         {
             (fullFingerprint, storedFingerprint, originalFingerprint) =
-                (FingerprintAfterRoundTrip(FullStateTypeInfo), FingerprintAfterRoundTrip(StateTypeInfo), Fingerprint(initialState));
+                (FingerprintAfterRoundTrip(StateTypeInfoWithEmptyValues), FingerprintAfterRoundTrip(StateTypeInfo), Fingerprint(initialState));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            string reason = JsonFailureLocator.Explain(initialState, FullStateTypeInfo, failure);
+            string reason = JsonFailureLocator.Explain(initialState, StateTypeInfoWithEmptyValues, failure);
             return throwsOnFailure ? throw new ArgumentException(reason, failure) : reason;
         }
         return throwsOnFailure && !hasConverters && originalFingerprint.FindLostComparers(fullFingerprint) is { } lostComparersMessage

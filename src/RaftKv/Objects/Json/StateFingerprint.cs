@@ -138,7 +138,7 @@ internal sealed class StateFingerprint
             childSummary.HashSum += Mix(0, fieldHash);
             hash = Mix(hash, fieldHash);
         }
-        return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, summary)) : hash;
+        return layout.IsCollection && !layout.IsDefaultImmutableArray(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, summary)) : hash;
     }
 
     private ulong VisitItems(IEnumerable items, TypeLayout layout, FieldSummary summary)
@@ -154,7 +154,7 @@ internal sealed class StateFingerprint
             foreach (object? item in items)
                 AddItemHash(Visit(item, summary, layout.HasReadOnlyItems));
         }
-        if (layout.ComparerOf(items) is not { } comparer)
+        if (layout.ComparerIdentityOf(items) is not { } comparer)
             return hash;
         summary.Comparers.Add(comparer);
         return Mix(hash, (uint)comparer.GetHashCode());

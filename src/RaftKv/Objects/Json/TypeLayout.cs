@@ -91,10 +91,10 @@ internal sealed class TypeLayout
     public static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
     /// <summary>Whether the collection is a default <see cref="ImmutableArray{T}"/>, which cannot be enumerated.</summary>
-    public bool IsUninitialized(object instance) => _isImmutableArray && instance.Equals(RuntimeHelpers.GetUninitializedObject(Type));
+    public bool IsDefaultImmutableArray(object instance) => _isImmutableArray && instance.Equals(RuntimeHelpers.GetUninitializedObject(Type));
 
     /// <summary>Returns a key that is equal for equivalent comparers, or null if the collection has no comparer.</summary>
-    public object? ComparerOf(object instance) => _comparerProperty?.GetValue(instance) switch
+    public object? ComparerIdentityOf(object instance) => _comparerProperty?.GetValue(instance) switch
     {
         StringComparer comparer when comparer.Equals(StringComparer.Ordinal) && _comparerProperty.PropertyType == typeof(IEqualityComparer<string>) =>
             EqualityComparer<string>.Default.GetType(),

@@ -19,7 +19,8 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     // starts until it declares itself again.
     private static readonly TimeSpan PriorityRecorderDelay = TimeSpan.FromMilliseconds(200);
 
-    private readonly BackgroundJob _recordJob = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
+    private readonly ThrottledBackgroundJob _recordOutcomesJob = new(
+        host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
 
     // The state excludes the commands in both sets. _recordedFailures have a failure record. _localFailures threw on this replica and have no record
     // yet.
@@ -32,22 +33,23 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     private int _priorityRecorderMissCount;
 
     /// <summary>The revision up to which all outcomes are recorded in the store.</summary>
-    public long RecordedRevision { get; private set; }
+    public long RecordedUpToRevision { get; private set; }
 
     /// <summary>The revision of the last entry with commands or a migration that the state includes; 0 for none.</summary>
-    public long LastRevision => _lastEntry?.ModRevision ?? 0;
+    public long LastAppliedEntryRevision => _lastEntry?.ModRevision ?? 0;
 
     /// <summary>
     /// Whether this replica has outcomes to record. It leaves successes to other replicas unless one of its own callers depends on them.
     /// </summary>
-    public bool HasWork =>
-        LastRevision > RecordedRevision && (_localFailures.Count > 0 || _awaitedRevision > RecordedRevision || roster.IsPriorityRecorder);
+    public bool HasOutcomesToRecord =>
+        LastAppliedEntryRevision > RecordedUpToRevision
+            && (_localFailures.Count > 0 || _awaitedRevision > RecordedUpToRevision || roster.IsPriorityRecorder);
 
     /// <summary>Returns whether all outcomes up to a revision are recorded. If not, the replica records them as soon as it can.</summary>
     public bool CheckRecordedOrRequestRecording(long revision)
     {
         _awaitedRevision = Math.Max(_awaitedRevision, revision);
-        return revision <= RecordedRevision;
+        return revision <= RecordedUpToRevision;
     }
 
     /// <summary>Resets the outcomes when the replica loads a snapshot.</summary>
@@ -55,8 +57,8 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     {
         _recordedFailures.Clear();
         _localFailures.Clear();
-        (RecordedRevision, _lastEntry, _awaitedRevision, _lastWriteRevision) = (0, null, 0, 0);
-        MergeRecordedOutcomes(changes, changes.Header?.Revision ?? 0, appliedRevision: 0);
+        (RecordedUpToRevision, _lastEntry, _awaitedRevision, _lastWriteRevision) = (0, null, 0, 0);
+        MergeRecordedOutcomes(changes, changes.Header?.CheckpointRevision ?? 0, appliedRevision: 0);
     }
 
     /// <summary>Discards the outcomes up to a snapshot's revision, because the snapshot makes them final.</summary>
@@ -64,7 +66,7 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     {
         _recordedFailures.RemoveWhere(position => position.Revision <= revision);
         _localFailures.RemoveWhere(position => position.Revision <= revision);
-        RecordedRevision = Math.Max(RecordedRevision, revision);
+        RecordedUpToRevision = Math.Max(RecordedUpToRevision, revision);
     }
 
     /// <summary>Merges the outcomes that were recorded in the store.</summary>
@@ -83,8 +85,8 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
                 return true;
             }
         }
-        RecordedRevision = Math.Max(snapshotRevision, changes.OutcomeWatermarkRevision ?? RecordedRevision);
-        return _localFailures.Count > 0 && _localFailures.Min(static position => position.Revision) <= RecordedRevision;
+        RecordedUpToRevision = Math.Max(snapshotRevision, changes.OutcomeWatermarkRevision ?? RecordedUpToRevision);
+        return _localFailures.Count > 0 && _localFailures.Min(static position => position.Revision) <= RecordedUpToRevision;
     }
 
     /// <summary>Called before the replica applies the commands or the migration of an entry.</summary>
@@ -95,21 +97,21 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     /// <summary>Excludes a command of the current entry that threw on this replica and has no failure record.</summary>
     /// <returns>False if the command cannot be excluded, because its caller may have seen it succeed.</returns>
     public bool TryMarkFailedLocally(CommandPosition position) =>
-        position.Revision > RecordedRevision && !keys.SkipsOutcomeRecord(_lastEntry!.Key.Span) && _localFailures.Add(position);
+        position.Revision > RecordedUpToRevision && !keys.SkipsOutcomeRecord(_lastEntry!.Key.Span) && _localFailures.Add(position);
 
     /// <summary>Records this replica's outcomes, if that is due.</summary>
     /// <param name="appliedRevision">The revision that the state reflects.</param>
     /// <param name="checkpointRevision">The revision of the last checkpoint.</param>
     public void RecordIfDue(long appliedRevision, long checkpointRevision)
     {
-        if (!HasWork || !_recordJob.CanStart || appliedRevision < Volatile.Read(ref _lastWriteRevision))
+        if (!HasOutcomesToRecord || !_recordOutcomesJob.CanStart || appliedRevision < Volatile.Read(ref _lastWriteRevision))
             return;
         if (roster.FindPriorityRecorder() is var priorityRecorder && priorityRecorder != _priorityRecorder)
             (_priorityRecorder, _priorityRecorderMissCount) = (priorityRecorder, 0);
         bool defersToPriorityRecorder = _priorityRecorder is not null && _priorityRecorderMissCount < PriorityRecorderMissesMax;
         // While another replica has a head start, settle only up to the checkpoint. If that replica is stalled, it resumes from the checkpoint, and
         // would stall again on later settled commands.
-        long upToRevision = defersToPriorityRecorder && checkpointRevision > RecordedRevision ? checkpointRevision : appliedRevision;
+        long upToRevision = defersToPriorityRecorder && checkpointRevision > RecordedUpToRevision ? checkpointRevision : appliedRevision;
         List<Operation> puts = [];
         long bytesLeft = host.PayloadBytesMax - (2 * RecordBytesMax);
         foreach (IGrouping<long, CommandPosition> entry in _localFailures.GroupBy(static position => position.Revision)
@@ -121,12 +123,12 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
             else
                 upToRevision = Math.Min(upToRevision, entry.Key - 1);
         }
-        Compare noNewerOutcomes = Compare.ModRevision(keys.OutcomesFrom(RecordedRevision + 1)).Less(appliedRevision + 1);
+        Compare noNewerOutcomes = Compare.ModRevision(keys.OutcomeKeysFrom(RecordedUpToRevision + 1)).Less(appliedRevision + 1);
         // Guards against a diverged store. A member that missed a write has different revisions, and would record outcomes for the wrong commands.
-        Compare entryMatches = Compare.ModRevision(KeyRange.Single(_lastEntry!.Key)).Equal(LastRevision);
+        Compare entryMatches = Compare.ModRevision(KeyRange.Single(_lastEntry!.Key)).Equal(LastAppliedEntryRevision);
         Transaction transaction = Transaction.When(entryMatches, noNewerOutcomes).Then(
             [.. puts, CommandOutcomeWatermark.CreatePut(keys, upToRevision)]);
-        _recordJob.Start(() => RecordAsync(transaction, defersToPriorityRecorder));
+        _recordOutcomesJob.Start(() => RecordAsync(transaction, defersToPriorityRecorder));
     }
 
     // The transaction may lose to another replica's. Either way, this replica learns the outcomes by reading the store's changes.

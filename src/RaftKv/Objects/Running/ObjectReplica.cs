@@ -26,7 +26,7 @@ internal sealed class ObjectReplica<TState>
     private long _storeGenerationAtLoad = -1;
     private long _loadCount;
     private long _entryCount;
-    private int _version;
+    private int _stateVersion;
     private ObjectSchema? _storedSchema;
 
     // Set if the store rejected puts when the state was loaded. Outcomes cannot be recorded then, so the state stops before the first unsettled
@@ -39,16 +39,16 @@ internal sealed class ObjectReplica<TState>
 
     public ObjectReplica(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec, Action wake)
     {
-        (_host, _keys, _codec) = (scheduler.Host, keys, codec);
+        (_host, _keys, _codec) = (scheduler.HostServices, keys, codec);
         (int latestVersion, int targetVersion) = ReadStateVersions();
         _reader = new StoredObjectReader(_host.Reader, keys);
         _warnings = new ObjectWarningTracker(_host.Logger, keys.Name);
         _state = new RebuildableObjectState<TState>(
             codec, () => _warnings.ReportDivergence("the same commands produced a different state when they were applied again"));
-        Roster = new ReplicaRoster(scheduler, keys, codec.Schema, codec.SchemaBytes) { LatestVersion = latestVersion };
-        Sender = new CommandSender<TState>(_host, keys, Roster);
-        Snapshots = new ObjectSnapshotManager<TState>(_host, keys, codec, _state, Roster, Sender, _warnings, wake);
-        Upgrades = new ObjectUpgradeCoordinator<TState>(_host, keys.Name, Roster, Sender, targetVersion, wake);
+        Roster = new ReplicaRoster(scheduler, keys, codec.Schema, codec.SchemaBytes) { SupportedStateVersionMax = latestVersion };
+        Sender = new ObjectCommandSender<TState>(_host, keys, Roster);
+        SnapshotManager = new ObjectSnapshotManager<TState>(_host, keys, codec, _state, Roster, Sender, _warnings, wake);
+        UpgradeCoordinator = new ObjectUpgradeCoordinator<TState>(_host, keys.Name, Roster, Sender, targetVersion, wake);
         _outcomes = new CommandOutcomeTracker(_host, keys, Roster, wake);
         _stallTracker = new ReplicaStallTracker(_host, keys, Roster);
         if (codec.SerializationWarnings is { } serializationWarnings)
@@ -60,11 +60,11 @@ internal sealed class ObjectReplica<TState>
 
     public ReplicaRoster Roster { get; }
 
-    public CommandSender<TState> Sender { get; }
+    public ObjectCommandSender<TState> Sender { get; }
 
-    public ObjectSnapshotManager<TState> Snapshots { get; }
+    public ObjectSnapshotManager<TState> SnapshotManager { get; }
 
-    public ObjectUpgradeCoordinator<TState> Upgrades { get; }
+    public ObjectUpgradeCoordinator<TState> UpgradeCoordinator { get; }
 
     /// <summary>The store revision that the state reflects.</summary>
     public long AppliedRevision { get; private set; }
@@ -85,7 +85,8 @@ internal sealed class ObjectReplica<TState>
     public bool IsStalled => _stallTracker.IsStalled;
 
     /// <summary>How long <see cref="StartDueWork"/> has nothing to do, unless the object's keys change.</summary>
-    public TimeSpan TimeUntilWorkDue => Upgrades.HasWork || _outcomes.HasWork ? TimeSpan.Zero : Snapshots.TimeUntilWorkDue;
+    public TimeSpan TimeUntilWorkDue =>
+        UpgradeCoordinator.HasWork || _outcomes.HasOutcomesToRecord ? TimeSpan.Zero : SnapshotManager.TimeUntilWorkDue;
 
     /// <summary>Applies the next batch of changes from the store, and completes the calls that waited for them.</summary>
     /// <returns>Whether the state may have changed. A stalled replica is left unloaded.</returns>
@@ -93,7 +94,7 @@ internal sealed class ObjectReplica<TState>
     public bool ApplyStoreChanges()
     {
         if (_stallTracker.IsStalled)
-            Upgrades.UpdateDeclarations();
+            UpgradeCoordinator.UpdateDeclarations();
         if (_stallTracker.CheckStillStalled())
             return false;
         long storeGeneration = _host.Signal.StoreGeneration;
@@ -108,22 +109,22 @@ internal sealed class ObjectReplica<TState>
             _storedSchema = storedSchema;
         }
         bool isOutdated = !changes.IsFullLoad
-            && (MustReload(changes) || _outcomes.MergeRecordedOutcomes(changes, Snapshots.Header?.Revision ?? 0, AppliedRevision));
+            && (MustReload(changes) || _outcomes.MergeRecordedOutcomes(changes, SnapshotManager.Header?.CheckpointRevision ?? 0, AppliedRevision));
         bool hasChanged = !isOutdated && Apply(changes, storeGeneration);
         if (changes.IsFullLoad)
-            SnapshottedCallCompleter.Complete(_host, _keys, Sender, changes);
+            SnapshotCoveredCallCompleter.Complete(_host, _keys, Sender, changes);
         if (isOutdated || _stallTracker.IsStalled
-            || (IsLoaded && changes is { IsFullLoad: false, Header: { } header } && Snapshots.OnSnapshotStored(header)))
+            || (IsLoaded && changes is { IsFullLoad: false, Header: { } header } && SnapshotManager.OnSnapshotStored(header)))
         {
             Unload();
             return ApplyStoreChanges();
         }
         if (IsLoaded && changes.Header is { } snapshot)
         {
-            _outcomes.DiscardUpTo(snapshot.Revision);
+            _outcomes.DiscardUpTo(snapshot.CheckpointRevision);
             RunDeferredCompletions();
         }
-        Roster.StalledAtRevision = Snapshots.ReplayVerifier.AwaitedRevision;
+        Roster.StalledAtRevision = SnapshotManager.ReplayVerifier.AwaitedSnapshotRevision;
         return hasChanged;
     }
 
@@ -137,14 +138,14 @@ internal sealed class ObjectReplica<TState>
     public void StartDueWork()
     {
         if (!_isLoadedReadOnly)
-            _outcomes.RecordIfDue(AppliedRevision, Snapshots.LastCheckpointRevision);
-        Upgrades.StartDueWork(_version, DryRunMigration, Snapshots.ConfirmReplay(AppliedRevision));
-        if (Upgrades.IsReadyToServe)
-            Snapshots.StartDueWork();
+            _outcomes.RecordIfDue(AppliedRevision, SnapshotManager.LastCheckpointRevision);
+        UpgradeCoordinator.StartDueWork(_stateVersion, DryRunMigration, SnapshotManager.ConfirmReplay(AppliedRevision));
+        if (UpgradeCoordinator.IsReadyToServe)
+            SnapshotManager.StartDueWork();
     }
 
     /// <summary>Whether a linearizable query must wait, because it saw a command whose outcome is not recorded yet.</summary>
-    public bool MustDefer(PendingObjectCall<TState> query) =>
+    public bool MustWaitForRecordedOutcome(PendingObjectCall<TState> query) =>
         query is { Revision: > 0, ObservedState: var (loadCount, revision) } && loadCount == _loadCount && !_isLoadedReadOnly
             && !_outcomes.CheckRecordedOrRequestRecording(revision);
 
@@ -179,7 +180,7 @@ internal sealed class ObjectReplica<TState>
                 return false;
             if (query.ObservedState?.Loads != _loadCount)
             {
-                (query.ObservedState, query.Failure) = ((_loadCount, _outcomes.LastRevision), null);
+                (query.ObservedState, query.Failure) = ((_loadCount, _outcomes.LastAppliedEntryRevision), null);
                 query.Run(_state.Value, command: null);
             }
         }
@@ -191,7 +192,7 @@ internal sealed class ObjectReplica<TState>
         {
             _lock.Exit();
         }
-        if (MustDefer(query))
+        if (MustWaitForRecordedOutcome(query))
             return false;
         query.Complete();
         return true;
@@ -209,17 +210,17 @@ internal sealed class ObjectReplica<TState>
 
     /// <summary>Returns diagnostic data. It can be called from any thread, so the data may be slightly stale.</summary>
     /// <param name="storedHeader">The header of the stored snapshot, which is reported if the replica could not load it.</param>
-    public ObjectFacts Describe(SnapshotHeader? storedHeader)
+    public ObjectFacts Describe(ObjectSnapshotHeader? storedHeader)
     {
-        SnapshotHeader? header = Snapshots.Header ?? storedHeader;
+        ObjectSnapshotHeader? header = SnapshotManager.Header ?? storedHeader;
         return new ObjectFacts
         {
             Name = _keys.Name,
-            Version = Math.Max(_version, storedHeader?.Version ?? 0),
-            LatestVersion = Roster.LatestVersion,
-            SnapshotBytes = header?.Length ?? 0,
-            SnapshotRevision = header?.Revision ?? 0,
-            SnapshotAgeSeconds = Snapshots.SnapshotStoredAt is { } storedAt
+            Version = Math.Max(_stateVersion, storedHeader?.StateVersion ?? 0),
+            LatestVersion = Roster.SupportedStateVersionMax,
+            SnapshotBytes = header?.StateLength ?? 0,
+            SnapshotRevision = header?.CheckpointRevision ?? 0,
+            SnapshotAgeSeconds = SnapshotManager.SnapshotStoredAt is { } storedAt
                 ? Math.Round(_host.Node.Time.GetElapsedTime(storedAt).TotalSeconds)
                 : null,
             Entries = Math.Max(0, _entryCount - (header?.EntryCount ?? 0)),
@@ -267,7 +268,7 @@ internal sealed class ObjectReplica<TState>
 
     private bool MustReload(ObjectChangeBatch changes) => _isLoadedReadOnly
         ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], FailedPositions: [], OutcomeWatermarkRevision: null, Header: null }
-        : _outcomes.HasWork && _host.Proposer.RefusesPuts;
+        : _outcomes.HasOutcomesToRecord && _host.Proposer.RefusesPuts;
 
     private bool Apply(ObjectChangeBatch changes, long storeGeneration)
     {
@@ -283,7 +284,7 @@ internal sealed class ObjectReplica<TState>
                 if (_stallTracker.IsStalled)
                     return false;
                 _entryCount += changes.Entries.Count - applicableEntryCount;
-                (AppliedRevision, _version) = (changes.Revision, _state.Version);
+                (AppliedRevision, _stateVersion) = (changes.Revision, _state.Version);
                 Volatile.Write(ref _storeGenerationAtLoad, storeGeneration);
             }
         }
@@ -311,30 +312,30 @@ internal sealed class ObjectReplica<TState>
     private int Load(ObjectChangeBatch changes)
     {
         _deferredCompletions.Clear();
-        RequireVersion(changes.Header?.Version ?? 0);
+        RequireSupportedStateVersion(changes.Header?.StateVersion ?? 0);
         _state.Load(changes.State);
         _outcomes.Reset(changes);
         _isLoadedReadOnly = _host.Proposer.RefusesPuts;
         int applicableEntryCount = changes.Entries.Count;
         // While frozen, drop the unsettled entries at the end. Keep entries of earlier releases, which may have been acknowledged without a record.
         while (_isLoadedReadOnly && applicableEntryCount > 0 && changes.Entries[applicableEntryCount - 1].StoredPair is { } lastPair
-            && lastPair.ModRevision > _outcomes.RecordedRevision
+            && lastPair.ModRevision > _outcomes.RecordedUpToRevision
             && _keys.AwaitsOutcome(lastPair.Key.Span))
         {
             applicableEntryCount--;
         }
         _entryCount = changes.Header?.EntryCount ?? 0;
         _loadCount++;
-        Snapshots.OnLoaded(changes.Header);
+        SnapshotManager.OnLoaded(changes.Header);
         return applicableEntryCount;
     }
 
-    private void RequireVersion(int version)
+    private void RequireSupportedStateVersion(int version)
     {
-        if (version > Roster.LatestVersion)
+        if (version > Roster.SupportedStateVersionMax)
         {
             throw new NotSupportedException($"The object's state was migrated to version {version}, but this build supports only up to version "
-                + $"{Roster.LatestVersion}. Deploy a build that has the migration.");
+                + $"{Roster.SupportedStateVersionMax}. Deploy a build that has the migration.");
         }
     }
 
@@ -344,10 +345,10 @@ internal sealed class ObjectReplica<TState>
         long id = _keys.ParseEntryId(entry.StoredPair!.Key.Span);
         List<PendingObjectCall<TState>>? calls = Sender.MarkApplying(id);
         Action<long>? completionCallback = entry.IsCheckpoint
-            ? Snapshots.Apply(entry, _entryCount, calls?[0], isLoading)
+            ? SnapshotManager.Apply(entry, _entryCount, calls?[0], isLoading)
             : ApplyCommands(entry, calls);
         if (completionCallback is not null && !_stallTracker.IsStalled)
-            _deferredCompletions.Enqueue((_outcomes.LastRevision, id, completionCallback));
+            _deferredCompletions.Enqueue((_outcomes.LastAppliedEntryRevision, id, completionCallback));
         return !entry.IsCheckpoint;
     }
 
@@ -357,7 +358,7 @@ internal sealed class ObjectReplica<TState>
         _outcomes.BeginEntry(entry.StoredPair!);
         for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stallTracker.IsStalled; i++)
             Apply(entry, i, calls?[i]);
-        Snapshots.OnCommands(entry.StoredPair!, isLocal: calls is not null);
+        SnapshotManager.OnCommandEntry(entry.StoredPair!, isLocal: calls is not null);
         return calls is null ? null : _ => calls.ForEach(static call => call.Complete());
     }
 
@@ -369,26 +370,26 @@ internal sealed class ObjectReplica<TState>
         if (hasFailed && call is not { IsCompleted: false })
             return;
         _runningCommand = (entry, index);
-        RequireVersion(entry.MigrationVersion);
-        bool needsMigration = entry.MigrationVersion > 0 && entry.MigrationVersion > _state.Version;
-        Exception? exception = needsMigration ? _state.Apply((default, entry.MigrationVersion), null, null, isDryRun: hasFailed) : null;
-        if (entry.MigrationVersion == 0 && ReadCommandOrStall(entry, index, call) is { } command)
+        RequireSupportedStateVersion(entry.MigrationTargetVersion);
+        bool needsMigration = entry.MigrationTargetVersion > 0 && entry.MigrationTargetVersion > _state.Version;
+        Exception? exception = needsMigration ? _state.Apply((default, entry.MigrationTargetVersion), null, null, isDryRun: hasFailed) : null;
+        if (entry.MigrationTargetVersion == 0 && ReadCommandOrStall(entry, index, call) is { } command)
             exception = _state.Apply((entry.Commands[index], 0), command, call, isDryRun: hasFailed);
-        call?.Failure = exception ?? (hasFailed ? SnapshottedCallCompleter.RecordedAsFailedError(position) : null);
+        call?.Failure = exception ?? (hasFailed ? SnapshotCoveredCallCompleter.RecordedAsFailedError(position) : null);
         if (exception is null)
         {
             if (needsMigration && !hasFailed)
-                ObjectLogMessages.Migrated(_host.Logger, _keys.Name, entry.MigrationVersion);
+                ObjectLogMessages.Migrated(_host.Logger, _keys.Name, entry.MigrationTargetVersion);
             return;
         }
-        Snapshots.OnRollback(_state.PendingReplayBytes);
+        SnapshotManager.OnRollback(_state.PendingReplayBytes);
         if (needsMigration)
         {
-            Upgrades.OnMigrationFailed();
-            WarnMigrationFailed(entry.MigrationVersion, exception);
+            UpgradeCoordinator.OnMigrationFailed();
+            WarnMigrationFailed(entry.MigrationTargetVersion, exception);
         }
         if (!hasFailed && !_outcomes.TryMarkFailedLocally(position))
-            Stall(entry, index, exception);
+            StallAtCommand(entry, index, exception);
     }
 
     // Returns null, and stalls the replica, if the command cannot be deserialized.
@@ -396,8 +397,8 @@ internal sealed class ObjectReplica<TState>
     {
         try
         {
-            ICommand<TState> command = call?.CommandCopy ?? _state.ReadCommand(entry.Commands[index]);
-            call?.CommandCopy = null;
+            ICommand<TState> command = call?.DeserializedCommand ?? _state.ReadCommand(entry.Commands[index]);
+            call?.DeserializedCommand = null;
             return command;
         }
         catch (InvalidDataException unreadable)
@@ -407,16 +408,16 @@ internal sealed class ObjectReplica<TState>
         }
     }
 
-    private void Stall(ObjectLogEntry entry, int index, Exception exception)
+    private void StallAtCommand(ObjectLogEntry entry, int index, Exception exception)
     {
         CommandPosition position = new(entry.StoredPair!.ModRevision, index);
         InvalidOperationException fault = new(
-            $"The {(entry.MigrationVersion > 0 ? "migration" : _codec.GetCommandName(entry.Commands[index].Span))} at {position} throws "
+            $"The {(entry.MigrationTargetVersion > 0 ? "migration" : _codec.GetCommandName(entry.Commands[index].Span))} at {position} throws "
             + $"{exception.GetType().Name} on this replica, but its caller may have seen it succeed. "
             + (exception is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which the command succeeds")
             + $". If there is no such build, or to discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
             exception);
-        Roster.IsPriorityRecorder |= position.Revision <= _outcomes.RecordedRevision;
+        Roster.IsPriorityRecorder |= position.Revision <= _outcomes.RecordedUpToRevision;
         _stallTracker.Begin(entry.StoredPair, index, fault);
     }
 }

@@ -13,18 +13,18 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     /// <summary>The environment variable that lists objects to suspend. Operators use it when a command crashes the process.</summary>
     private const string SuspendEnvironmentVariable = "RAFTKV_SUSPEND_OBJECTS";
 
-    private const int IdleTicksMin = 2;
+    private const int IdleTicksBeforeParking = 2;
     private const int OutOfMemoryRetryTicks = 30;
 
     // How long a query waits for the state's lock on the caller's thread before it is queued.
-    private static readonly TimeSpan CallerLockTimeout = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan InlineQueryLockTimeout = TimeSpan.FromMilliseconds(1);
 
     private readonly ObjectHostServices _host;
     private readonly ObjectReplicaScheduler _scheduler;
     private readonly ObjectKeyLayout _keys;
     private readonly ObjectCodec<TState> _codec;
     private readonly StoredObjectReader _reader;
-    private readonly BackgroundJob _deleteDeclarationJob;
+    private readonly ThrottledBackgroundJob _deleteDeclarationJob;
     private readonly string _name;
     private readonly Action _stepAction;
     private readonly Lock _lock = new();
@@ -45,7 +45,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     // The store's position at the last load attempt, used to decide whether a retry can succeed.
     private (long Revision, (long, long, long) RecoveryKeyRevisions, long Tick) _lastLoadAttempt;
     private long _lastRetryCheckTick;
-    private volatile SnapshotHeader? _storedHeader;
+    private volatile ObjectSnapshotHeader? _storedSnapshotHeader;
 
     private long _currentTick;
     private long _lastBusyTick;
@@ -55,10 +55,10 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     public ObjectReplicaRunner(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec)
     {
-        (_scheduler, _host, _keys, _codec, _name, _stepAction) = (scheduler, scheduler.Host, keys, codec, keys.Name, Step);
+        (_scheduler, _host, _keys, _codec, _name, _stepAction) = (scheduler, scheduler.HostServices, keys, codec, keys.Name, Step);
         _reader = new StoredObjectReader(_host.Reader, keys);
         _nextChangeSignal = new TaskCompletionSource(_host.WaiterTaskOptions);
-        _deleteDeclarationJob = new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
+        _deleteDeclarationJob = new ThrottledBackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
         Replica = new ObjectReplica<TState>(scheduler, keys, codec, Wake);
         scheduler.Add(this);
         _ = StartAsync();
@@ -68,9 +68,9 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     public long Id => Replica.Roster.ReplicaId;
 
-    public int? LatestVersion => Fault is null || Replica.IsStalled ? Replica.Roster.LatestVersion : null;
+    public int? SupportedStateVersionMax => Fault is null || Replica.IsStalled ? Replica.Roster.SupportedStateVersionMax : null;
 
-    public CommandSender<TState> Sender => Replica.Sender;
+    public ObjectCommandSender<TState> Sender => Replica.Sender;
 
     public ObjectReplica<TState> Replica { get; }
 
@@ -86,7 +86,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     public void Query(PendingObjectCall<TState> query)
     {
         bool isServing = _closeReason is null && _fault is null && _host.Node.Status is { StopReason: null, IsRebuilding: false };
-        if (query.Revision == 0 && isServing && Replica.TryQuery(query, CallerLockTimeout))
+        if (query.Revision == 0 && isServing && Replica.TryQuery(query, InlineQueryLockTimeout))
             return;
         if (query.StartedAt == 0)
             query.StartedAt = _host.Node.Time.GetTimestamp();
@@ -95,16 +95,17 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     public void Dispose()
     {
-        bool needsSnapshot = Fault is null && Replica.MaySnapshot && Replica.Snapshots.HasNewCommands;
+        bool needsSnapshot = Fault is null && Replica.MaySnapshot && Replica.SnapshotManager.HasCommandsSinceSnapshot;
         if (!Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
             return;
-        new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.DeleteOwnDeclarationAsync);
+        new ThrottledBackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.DeleteOwnDeclarationAsync);
         // The function must not capture this replica, or it would keep the state in memory.
         (ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec) = (_scheduler, _keys, _codec);
         if (needsSnapshot)
         {
             scheduler.OnObjectDisposed(
-                _name, token => SnapshotBeforeStopAsync(scheduler.Host, keys, () => new ObjectReplicaRunner<TState>(scheduler, keys, codec), token));
+                _name, token =>
+                    SnapshotBeforeStopAsync(scheduler.HostServices, keys, () => new ObjectReplicaRunner<TState>(scheduler, keys, codec), token));
         }
     }
 
@@ -112,7 +113,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     public void Tick(long tick)
     {
         Volatile.Write(ref _currentTick, tick);
-        if (tick < Volatile.Read(ref _parkedUntilTick) && !Sender.HasCalls && !Replica.Roster.NeedsProbe)
+        if (tick < Volatile.Read(ref _parkedUntilTick) && !Sender.HasPendingCalls && !Replica.Roster.MustProbeMembers)
             return;
         Replica.WarnIfCommandHangs();
         Sender.FailTimedOutCalls(TimeoutError);
@@ -124,11 +125,11 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         ? SnapshotBeforeStopAsync(_host, _keys, () => this, cancellationToken)
         : Task.CompletedTask;
 
-    public ObjectFacts Describe() => Replica.Describe(_storedHeader) with { Fault = Fault?.Message };
+    public ObjectFacts Describe() => Replica.Describe(_storedSnapshotHeader) with { Fault = Fault?.Message };
 
     public string GetCommandName(ReadOnlySpan<byte> command) => _codec.GetCommandName(command);
 
-    public Task<SerializedState> ReadJsonAsync(CancellationToken cancellationToken)
+    public Task<SerializedState> ReadStateAsJsonAsync(CancellationToken cancellationToken)
     {
         PendingObjectCall<TState, SerializedState> call = new(
             null, (_, state) => SerializedState.Write(json => _codec.WriteJson(state, json)), _host.WaiterTaskOptions)
@@ -147,7 +148,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         try
         {
             if (host.Node is { Leader: not null, Status.StopReason: null } && new StoredObjectReader(host.Reader, keys).HasCommandsToReplay())
-                await open().Replica.Snapshots.SnapshotAllCommandsAsync(token).InPlace();
+                await open().Replica.SnapshotManager.SnapshotAllCommandsAsync(token).InPlace();
         }
         catch (Exception failure)
         {
@@ -239,7 +240,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         if (!Replica.IsLoaded && !Replica.IsStalled)
         {
             _lastLoadAttempt = (_host.Signal.Revision, _reader.ReadRecoveryKeyRevisions(), Volatile.Read(ref _currentTick));
-            _storedHeader = _reader.ReadHeader();
+            _storedSnapshotHeader = _reader.ReadSnapshotHeader();
             if (Environment.GetEnvironmentVariable(SuspendEnvironmentVariable)?.Split(',').Contains(_name) == true)
                 throw new NotSupportedException($"The object is suspended by {SuspendEnvironmentVariable}. Restart without that variable to run it.");
         }
@@ -248,20 +249,21 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         {
             // Pause sending. A stalled replica resumes from a later snapshot, and would lose the results of new commands.
             _isSending = false;
-            Sender.Pause();
+            Sender.PauseSending();
             FailQueries(_fault, _ => _fault is not null);
             return false;
         }
         // Resume the sender before clearing the fault. Otherwise a caller could see no fault and still be rejected with it.
         if (_fault is not null)
-            Sender.Resume();
+            Sender.AcceptCallsAgain();
         _fault = null;
         if (hasChanged)
             NotifyChange();
         Replica.StartDueWork();
         StartSender();
-        long servedRevision = Replica.Upgrades.IsReadyToServe ? Replica.AppliedRevision : 0;
-        List<PendingObjectCall<TState>> readyQueries = TakeQueries(query => query.Revision <= servedRevision && !Replica.MustDefer(query));
+        long servedRevision = Replica.UpgradeCoordinator.IsReadyToServe ? Replica.AppliedRevision : 0;
+        List<PendingObjectCall<TState>> readyQueries = TakeQueries(
+            query => query.Revision <= servedRevision && !Replica.MustWaitForRecordedOutcome(query));
         foreach (PendingObjectCall<TState> query in readyQueries)
         {
             if (!query.IsCompleted && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
@@ -273,16 +275,16 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     private void StartSender()
     {
-        if (!_isSending && Replica.Upgrades.IsReadyToServe)
+        if (!_isSending && Replica.UpgradeCoordinator.IsReadyToServe)
         {
             _isSending = true;
-            Sender.Start();
+            Sender.StartSending();
         }
-        else if (_isSending && !Replica.Upgrades.IsReadyToServe)
+        else if (_isSending && !Replica.UpgradeCoordinator.IsReadyToServe)
         {
             // The replica started while the store rejected writes, and confirms its replay only now.
             _isSending = false;
-            Sender.Pause();
+            Sender.PauseSending();
         }
         if (_closeReason is { } reason)
             Sender.Stop(reason);
@@ -291,18 +293,18 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     private void ParkIfIdle(bool isBusy)
     {
         long tick = Volatile.Read(ref _currentTick);
-        if (isBusy || Sender.HasCalls || _lastBusyTick == 0)
+        if (isBusy || Sender.HasPendingCalls || _lastBusyTick == 0)
             _lastBusyTick = tick;
-        if (tick - _lastBusyTick < IdleTicksMin || Replica.AppliedRevision < _host.Signal.Revision)
+        if (tick - _lastBusyTick < IdleTicksBeforeParking || Replica.AppliedRevision < _host.Signal.Revision)
             return;
         long idleTicks = (long)Math.Min(Replica.TimeUntilWorkDue.TotalSeconds, int.MaxValue);
         lock (_lock)
         {
-            if (idleTicks < IdleTicksMin || _pendingQueries.Count > 0 || _hasWork)
+            if (idleTicks < IdleTicksBeforeParking || _pendingQueries.Count > 0 || _hasWork)
                 return;
         }
         Volatile.Write(ref _parkedUntilTick, tick + idleTicks);
-        _scheduler.Park(this, Replica.AppliedRevision, Replica.StoreGenerationAtLoad);
+        _scheduler.ParkUntilOwnKeysChange(this, Replica.AppliedRevision, Replica.StoreGenerationAtLoad);
     }
 
     // A snapshot, a skipped command, repaired keys or freed memory can resolve a fault. Checks for that at most once a second.
@@ -351,7 +353,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     }
 
     private void FailDelegatedSnapshots(RaftKvException reason) =>
-        Replica.Snapshots.CompleteDelegatedCalls(CommandSender<TState>.CopyError(reason, WriteOutcome.Unknown));
+        Replica.SnapshotManager.CompleteDelegatedCalls(ObjectCommandSender<TState>.CopyError(reason, WriteOutcome.Unknown));
 
     private void FailPendingCalls(RaftKvException reason)
     {
@@ -361,7 +363,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     }
 
     private RaftKvException TimeoutError() => _host.Node.Status.StopReason is { } stopReason
-        ? CommandSender<TState>.CopyError(stopReason, WriteOutcome.NotApplied)
+        ? ObjectCommandSender<TState>.CopyError(stopReason, WriteOutcome.NotApplied)
         : new RaftKvException($"The deadline passed while the object '{_name}' waited for a leader or for earlier commands.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Timeout,
@@ -370,7 +372,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     private void FailQueries(RaftKvException? reason, Predicate<PendingObjectCall<TState>> predicate)
     {
         foreach (PendingObjectCall<TState> query in TakeQueries(predicate))
-            query.CompleteWith(reason is null ? TimeoutError() : CommandSender<TState>.CopyError(reason, WriteOutcome.NotApplied));
+            query.CompleteWith(reason is null ? TimeoutError() : ObjectCommandSender<TState>.CopyError(reason, WriteOutcome.NotApplied));
     }
 
     private List<PendingObjectCall<TState>> TakeQueries(Predicate<PendingObjectCall<TState>> predicate)

@@ -7,27 +7,27 @@ namespace RaftKv.Objects;
 /// <summary>Takes a replica's snapshots, checks those of other replicas, and deletes the entries that they replace. Not thread-safe.</summary>
 internal sealed class ObjectSnapshotManager<TState>(
     ObjectHostServices host, ObjectKeyLayout keys, ObjectCodec<TState> codec, RebuildableObjectState<TState> state, ReplicaRoster roster,
-    CommandSender<TState> sender,
+    ObjectCommandSender<TState> sender,
     ObjectWarningTracker warnings, Action wake)
     where TState : class, new()
 {
-    private const int CheckpointsMax = 4;
+    private const int PendingCheckpointsMax = 4;
 
     private readonly StoredObjectReader _reader = new(host.Reader, keys);
-    private readonly SnapshotWriter _writer = new(host, keys);
+    private readonly ObjectSnapshotWriter _writer = new(host, keys);
     private readonly SnapshotSchedule _schedule = new(host.Node.Time, host.RequestTimeout);
-    private readonly BackgroundJob _storeSnapshotJob = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
-    private readonly BackgroundJob _compareJob = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
-    private readonly ReplicaStateHashComparer _hashComparer = new(host.Node.Time);
+    private readonly ThrottledBackgroundJob _storeSnapshotJob = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
+    private readonly ThrottledBackgroundJob _compareStatesJob = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
+    private readonly ReplicaDivergenceDetector _hashComparer = new(host.Node.Time);
     private readonly SnapshotReplicaSelector _replicaSelector = new(host, roster);
-    private readonly BackgroundJob _deleteJob = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
+    private readonly ThrottledBackgroundJob _deleteOldDataJob = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
 
     // This replica's state hashes at the checkpoints whose snapshots are not stored yet.
-    private readonly List<Checkpoint> _checkpoints = [];
+    private readonly List<CheckpointStateHash> _pendingCheckpoints = [];
 
     // Snapshot calls that wait for another replica to store the snapshot, because this build would drop some of the state's data.
-    private readonly ConcurrentDictionary<PendingObjectCall<TState>, (long Revision, string Reason)> _delegatedCalls = new();
-    private Checkpoint? _mismatchedCheckpoint;
+    private readonly ConcurrentDictionary<PendingObjectCall<TState>, (long Revision, string Reason)> _callsAwaitingPeerSnapshot = new();
+    private CheckpointStateHash? _mismatchedCheckpoint;
     private bool _hasSentSinceCheckpoint;
     private long _checkpointBytes;
 
@@ -35,7 +35,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     private long _oldestPendingCheckpointAt;
 
     // The revision of the last command before this replica's last request for a snapshot.
-    private long _requestedRevision;
+    private long _snapshotRequestedForRevision;
 
     // When the last check for chunks of failed snapshots ran, and the revision of the newest such chunk then. Null if no check is pending.
     private (long Since, long Newest)? _orphanChunkCheck;
@@ -43,7 +43,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     public StartupReplayVerifier ReplayVerifier { get; } = new(host, roster);
 
     /// <summary>The newest snapshot that this replica has seen.</summary>
-    public SnapshotHeader? Header { get; private set; }
+    public ObjectSnapshotHeader? Header { get; private set; }
 
     /// <summary>The revision of the last checkpoint that took effect.</summary>
     public long LastCheckpointRevision { get; private set; }
@@ -52,27 +52,27 @@ internal sealed class ObjectSnapshotManager<TState>(
     public long? SnapshotStoredAt { get; private set; }
 
     /// <summary>How long <see cref="StartDueWork"/> has nothing to do, unless the object's keys change.</summary>
-    public TimeSpan TimeUntilWorkDue => _storeSnapshotJob.IsRunning || _deleteJob.IsRunning || _schedule.HasPendingTruncations
-        || !_delegatedCalls.IsEmpty
+    public TimeSpan TimeUntilWorkDue => _storeSnapshotJob.IsRunning || _deleteOldDataJob.IsRunning || _schedule.HasPendingTruncations
+        || !_callsAwaitingPeerSnapshot.IsEmpty
         || _orphanChunkCheck is not null
         ? TimeSpan.Zero
-        : TimeSpan.FromTicks(Math.Min(_schedule.TimeUntilSnapshot(isLeader: true).Ticks, TimeUntilComparison.Ticks));
+        : TimeSpan.FromTicks(Math.Min(_schedule.TimeUntilSnapshot(isLeader: true).Ticks, TimeUntilStateComparison.Ticks));
 
     // A comparison is useful only if there are other replicas, and this one can store the resulting snapshot.
-    private TimeSpan TimeUntilComparison =>
-        roster.CurrentView.Peers.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _hashComparer.TimeUntilDue;
+    private TimeSpan TimeUntilStateComparison =>
+        roster.CurrentView.Peers.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _hashComparer.TimeUntilHashRequest;
 
     // Whether any replica is likely to be able to store this state.
-    private bool CanStoreSnapshot => !warnings.Has(ObjectWarningKind.Serialization) && host.FreeBytes > (Header?.Length ?? 0)
-        && (state.UnknownPropertyPaths.Count == 0 || roster.CurrentView.Peers.Any(static peer => peer.ExtraPropertyPath is not null));
+    private bool CanStoreSnapshot => !warnings.Has(ObjectWarningKind.Serialization) && host.BytesUntilQuota > (Header?.StateLength ?? 0)
+        && (state.UnknownPropertyPaths.Count == 0 || roster.CurrentView.Peers.Any(static peer => peer.PeerOnlyPropertyPath is not null));
 
     // Whether a checkpoint has produced no snapshot for a long time. The preferred replica may be unable to store one.
     private bool HasFailedCheckpoint =>
-        LastCheckpointRevision > (Header?.Revision ?? 0)
+        LastCheckpointRevision > (Header?.CheckpointRevision ?? 0)
             && host.Node.Time.GetElapsedTime(Volatile.Read(ref _oldestPendingCheckpointAt)) > host.RequestTimeout;
 
     /// <summary>Completes when a snapshot is stored, by the preferred replica or else by this one. Thread-safe.</summary>
-    /// <param name="previousCheckpoint">See <see cref="ObjectLogEntry.PreviousCheckpoint"/>.</param>
+    /// <param name="previousCheckpoint">See <see cref="ObjectLogEntry.PreviousCheckpointRevision"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task SnapshotAsync(long previousCheckpoint, CancellationToken cancellationToken)
     {
@@ -83,8 +83,8 @@ internal sealed class ObjectSnapshotManager<TState>(
                 : _replicaSelector.PrefersOtherReplica))
         {
             await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequestMarker, cancellationToken).InPlace();
-            if (HasNewCommands && _replicaSelector.PrefersOtherReplica
-                && await _replicaSelector.WaitForSnapshotAsync(Volatile.Read(ref _requestedRevision), cancellationToken).InPlace())
+            if (HasCommandsSinceSnapshot && _replicaSelector.PrefersOtherReplica
+                && await _replicaSelector.WaitForSnapshotAsync(Volatile.Read(ref _snapshotRequestedForRevision), cancellationToken).InPlace())
             {
                 return;
             }
@@ -97,7 +97,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     public async Task SnapshotAllCommandsAsync(CancellationToken cancellationToken)
     {
         await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequestMarker, cancellationToken).InPlace();
-        (long lastCommandRevision, long checkpointRevision) = (Volatile.Read(ref _requestedRevision), LastCheckpointRevision);
+        (long lastCommandRevision, long checkpointRevision) = (Volatile.Read(ref _snapshotRequestedForRevision), LastCheckpointRevision);
         if (HasFailedCheckpoint
             || (lastCommandRevision > checkpointRevision && !_replicaSelector.PrefersOtherReplica && roster.FindPeerWithExtraProperty() is null))
             await WriteControlEntryAsync(checkpointRevision, cancellationToken).InPlace();
@@ -107,9 +107,9 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     /// <inheritdoc cref="StartupReplayVerifier.TryConfirmReplay"/>
     public bool ConfirmReplay(long appliedRevision) => ReplayVerifier.TryConfirmReplay(
-        appliedRevision, _schedule.LastCommandRevision, Header?.Revision ?? 0, !CanStoreSnapshot
+        appliedRevision, _schedule.LastCommandRevision, Header?.CheckpointRevision ?? 0, !CanStoreSnapshot
             ? null
-            : LastCheckpointRevision > ReplayVerifier.AwaitedRevision ? _checkpointBytes : 0);
+            : LastCheckpointRevision > ReplayVerifier.AwaitedSnapshotRevision ? _checkpointBytes : 0);
 
     // Writes an entry without commands. For a checkpoint that takes effect, it completes when the snapshot is stored.
     private Task<bool> WriteControlEntryAsync(long previousCheckpoint, CancellationToken cancellationToken)
@@ -121,18 +121,18 @@ internal sealed class ObjectSnapshotManager<TState>(
     }
 
     /// <summary>Whether any command is newer than the current snapshot. Thread-safe.</summary>
-    public bool HasNewCommands => _schedule.LastCommandRevision > (Header?.Revision ?? 0);
+    public bool HasCommandsSinceSnapshot => _schedule.LastCommandRevision > (Header?.CheckpointRevision ?? 0);
 
     /// <summary>Called after the state was loaded from a snapshot or newly created.</summary>
-    public void OnLoaded(SnapshotHeader? header)
+    public void OnLoaded(ObjectSnapshotHeader? header)
     {
-        if (_mismatchedCheckpoint is { } localCheckpoint && localCheckpoint.Revision == header?.Revision
+        if (_mismatchedCheckpoint is { } localCheckpoint && localCheckpoint.Revision == header?.CheckpointRevision
             && localCheckpoint.Compare(state.Value) is { } difference)
             ReportDivergence(header, difference);
-        _checkpoints.Clear();
+        _pendingCheckpoints.Clear();
         _hashComparer.Reset();
-        _schedule.Reset(header?.Revision ?? 0);
-        (_mismatchedCheckpoint, Header, LastCheckpointRevision) = (null, header, header?.Revision ?? 0);
+        _schedule.Reset(header?.CheckpointRevision ?? 0);
+        (_mismatchedCheckpoint, Header, LastCheckpointRevision) = (null, header, header?.CheckpointRevision ?? 0);
         _orphanChunkCheck = _reader.ReadOrphanChunkRevision() is > 0 and var newestChunkRevision
             ? (host.Node.Time.GetTimestamp(), newestChunkRevision)
             : null;
@@ -140,37 +140,37 @@ internal sealed class ObjectSnapshotManager<TState>(
             _schedule.OnSnapshot(header);
     }
 
-    public void OnCommands(KeyValue entry, bool isLocal)
+    public void OnCommandEntry(KeyValue entry, bool isLocal)
     {
         _hasSentSinceCheckpoint |= isLocal;
         if (_hasSentSinceCheckpoint)
-            _writer.OnLocalEntry();
-        _schedule.OnCommands(entry);
-        _replicaSelector.OnCommands(entry.ModRevision, keys.ParseEntryId(entry.Key.Span));
-        _hashComparer.OnCommands(entry.ModRevision);
+            _writer.RecordStoreSizeAtFirstUse();
+        _schedule.OnCommandEntry(entry);
+        _replicaSelector.OnCommandEntry(entry.ModRevision, keys.ParseEntryId(entry.Key.Span));
+        _hashComparer.OnCommandEntry(entry.ModRevision);
     }
 
     public void OnRollback(long replayedBytes) => _schedule.OnRollback(replayedBytes);
 
     /// <summary>Called when any replica has stored a snapshot.</summary>
     /// <returns>True if the snapshot may differ from this replica's state at that checkpoint. The replica must then load the snapshot.</returns>
-    public bool OnSnapshotStored(SnapshotHeader header)
+    public bool OnSnapshotStored(ObjectSnapshotHeader header)
     {
-        if (header.Revision == Header?.Revision)
+        if (header.CheckpointRevision == Header?.CheckpointRevision)
             return false;
-        Checkpoint? localCheckpoint = _checkpoints.Find(checkpoint => checkpoint.Revision == header.Revision);
-        _checkpoints.RemoveAll(checkpoint => checkpoint.Revision <= header.Revision);
+        CheckpointStateHash? localCheckpoint = _pendingCheckpoints.Find(checkpoint => checkpoint.Revision == header.CheckpointRevision);
+        _pendingCheckpoints.RemoveAll(checkpoint => checkpoint.Revision <= header.CheckpointRevision);
         _schedule.OnSnapshot(header);
         SnapshotStoredAt = host.Node.Time.GetTimestamp();
         warnings.Set(ObjectWarningKind.NoSpace, null);
-        if (localCheckpoint is null || !localCheckpoint.Hash.Span.SequenceEqual(header.Hash.Span))
+        if (localCheckpoint is null || !localCheckpoint.Hash.Span.SequenceEqual(header.StateHash.Span))
         {
             _mismatchedCheckpoint = localCheckpoint;
             return true;
         }
         // The snapshot matches this build's own bytes, so it has no values that this build would drop.
         state.UnknownPropertyPaths.Clear();
-        _hashComparer.OnStatesEqual(header.Revision);
+        _hashComparer.OnStatesEqual(header.CheckpointRevision);
         Header = header;
         return false;
     }
@@ -186,13 +186,14 @@ internal sealed class ObjectSnapshotManager<TState>(
     public Action<long>? Apply(ObjectLogEntry entry, long entryCount, PendingObjectCall<TState>? call, bool isLoading)
     {
         KeyValue pair = entry.StoredPair!;
-        if (entry.PreviousCheckpoint == ObjectLogEntry.SnapshotRequestMarker)
+        if (entry.PreviousCheckpointRevision == ObjectLogEntry.SnapshotRequestMarker)
             ApplySnapshotRequest(isLocal: call is not null);
-        else if (entry.PreviousCheckpoint <= ObjectLogEntry.HashRequestMarker && !isLoading)
+        else if (entry.PreviousCheckpointRevision <= ObjectLogEntry.HashRequestMarker && !isLoading)
             _hashComparer.Apply(entry, () => codec.WriteState(state.Value));
-        if (entry.PreviousCheckpoint != ObjectLogEntry.UnconditionalCheckpointMarker && entry.PreviousCheckpoint != LastCheckpointRevision)
+        if (entry.PreviousCheckpointRevision != ObjectLogEntry.UnconditionalCheckpointMarker
+            && entry.PreviousCheckpointRevision != LastCheckpointRevision)
             return call is null ? null : _ => call.Complete();
-        if (LastCheckpointRevision == (Header?.Revision ?? 0))
+        if (LastCheckpointRevision == (Header?.CheckpointRevision ?? 0))
             Volatile.Write(ref _oldestPendingCheckpointAt, host.Node.Time.GetTimestamp());
         (LastCheckpointRevision, _hasSentSinceCheckpoint, _hashComparer.HasMismatch) = (pair.ModRevision, false, false);
         _schedule.OnCheckpoint();
@@ -206,28 +207,35 @@ internal sealed class ObjectSnapshotManager<TState>(
         }
         warnings.Set(ObjectWarningKind.Serialization, null);
         _checkpointBytes = bytes.Length;
-        _checkpoints.Add(new Checkpoint(pair.ModRevision, bytes.Hash, compare));
-        _checkpoints.RemoveRange(0, Math.Max(0, _checkpoints.Count - CheckpointsMax));
+        _pendingCheckpoints.Add(new CheckpointStateHash(pair.ModRevision, bytes.Hash, compare));
+        _pendingCheckpoints.RemoveRange(0, Math.Max(0, _pendingCheckpoints.Count - PendingCheckpointsMax));
         if (call is null)
         {
             long id = keys.ParseEntryId(pair.Key.Span);
-            if (entry.PreviousCheckpoint == ObjectLogEntry.UnconditionalCheckpointMarker
+            if (entry.PreviousCheckpointRevision == ObjectLogEntry.UnconditionalCheckpointMarker
                 && roster.CurrentView.Peers.Any(peer => peer.LacksLocalProperty && peer.Declaration.HasSentEntry(id)))
                 _schedule.RequestSnapshot();
             return null;
         }
         // The checkpoint was already in flight when the replica began to wait for a confirmation of its replay.
-        if (ReplayVerifier.AwaitedRevision > 0)
+        if (ReplayVerifier.AwaitedSnapshotRevision > 0)
             return _ => call.CompleteWith(AbandonedError("this replica is waiting for another replica's state"));
-        if (FindDataLoss() is { } dataLossReason)
+        if (FindDataLossReason() is { } dataLossReason)
         {
             return roster.FindPeerWithExtraProperty() is null
                 ? _ => call.CompleteWith(new InvalidOperationException(dataLossReason))
-                : _ => _delegatedCalls[call] = (pair.ModRevision, dataLossReason);
+                : _ => _callsAwaitingPeerSnapshot[call] = (pair.ModRevision, dataLossReason);
         }
-        SnapshotHeader header =
-            new() { Revision = pair.ModRevision, EntryCount = entryCount, Length = bytes.Length, Hash = bytes.Hash, Version = state.Version };
-        long knownRevision = Header?.Revision ?? 0;
+        ObjectSnapshotHeader header =
+            new()
+            {
+                CheckpointRevision = pair.ModRevision,
+                EntryCount = entryCount,
+                StateLength = bytes.Length,
+                StateHash = bytes.Hash,
+                StateVersion = state.Version,
+            };
+        long knownRevision = Header?.CheckpointRevision ?? 0;
         return appliedRevision =>
             _ = StoreSnapshotAsync(pair, header, bytes, appliedRevision, currentHeader => CheckBeforeCommit(currentHeader, knownRevision), call);
     }
@@ -235,14 +243,14 @@ internal sealed class ObjectSnapshotManager<TState>(
     /// <summary>Writes a checkpoint, or deletes old entries and chunks, if that is due.</summary>
     public void StartDueWork()
     {
-        _replicaSelector.OnSnapshot(Header?.Revision ?? 0);
+        _replicaSelector.OnSnapshot(Header?.CheckpointRevision ?? 0);
         bool isLeader = host.Node.Status.Raft.Role == Role.Leader;
-        bool isSnapshotDue = (_hasSentSinceCheckpoint && _schedule.IsLogLong(host.FreeBytes))
+        bool isSnapshotDue = (_hasSentSinceCheckpoint && _schedule.IsLogLongEnoughToSnapshot(host.BytesUntilQuota))
             || _schedule.TimeUntilSnapshot(isLeader) <= TimeSpan.Zero
             || (!warnings.BlocksSnapshots && (_hashComparer.HasMismatch || IsSnapshotAwaited(roster.CurrentView.StalledAtRevision)))
-            || (HasNewCommands && LastCheckpointRevision < host.GetPendingErasureRevision());
+            || (HasCommandsSinceSnapshot && LastCheckpointRevision < host.GetPendingErasureRevision());
         string? dataLossReason = isSnapshotDue || state.UnknownPropertyPaths.Count > 0 || warnings.Has(ObjectWarningKind.UnknownProperties)
-            ? FindDataLoss()
+            ? FindDataLossReason()
             : null;
         // No warning is needed while a reachable replica with a fuller schema takes the snapshots.
         bool canSnapshotWithoutLoss = dataLossReason is null
@@ -251,14 +259,14 @@ internal sealed class ObjectSnapshotManager<TState>(
         if (isSnapshotDue && (dataLossReason is null || (canSnapshotWithoutLoss && _hashComparer.HasMismatch)) && _storeSnapshotJob.CanStart)
             _storeSnapshotJob.Start(
                 () => SnapshotAsync(dataLossReason is null ? LastCheckpointRevision : ObjectLogEntry.UnconditionalCheckpointMarker, default));
-        if (TimeUntilComparison <= (isLeader ? TimeSpan.Zero : -SnapshotSchedule.FollowerDelay) && _compareJob.CanStart)
-            _compareJob.Start(CompareStatesAsync);
-        if (_deleteJob.CanStart && _schedule.TakeDueTruncationRevision(isLeader, host.GetPendingErasureRevision() > 0) is > 0 and var revision)
-            _deleteJob.Start(() => _writer.TruncateLogAsync(revision));
-        if (_deleteJob.CanStart && _orphanChunkCheck is var (checkStartedAt, newestChunkRevision)
+        if (TimeUntilStateComparison <= (isLeader ? TimeSpan.Zero : -SnapshotSchedule.FollowerExtraDelay) && _compareStatesJob.CanStart)
+            _compareStatesJob.Start(CompareStatesAsync);
+        if (_deleteOldDataJob.CanStart && _schedule.TakeDueTruncationRevision(isLeader, host.GetPendingErasureRevision() > 0) is > 0 and var revision)
+            _deleteOldDataJob.Start(() => _writer.TruncateLogAsync(revision));
+        if (_deleteOldDataJob.CanStart && _orphanChunkCheck is var (checkStartedAt, newestChunkRevision)
             && host.Node.Time.GetElapsedTime(checkStartedAt) >= host.RequestTimeout)
             DeleteOrphanChunks(newestChunkRevision);
-        if (!_delegatedCalls.IsEmpty)
+        if (!_callsAwaitingPeerSnapshot.IsEmpty)
             CompleteDelegatedCalls(null);
     }
 
@@ -266,12 +274,12 @@ internal sealed class ObjectSnapshotManager<TState>(
     /// <param name="reason">If not null, all remaining calls fail with this error.</param>
     public void CompleteDelegatedCalls(RaftKvException? reason)
     {
-        foreach ((PendingObjectCall<TState> call, (long revision, string dataLossReason)) in _delegatedCalls.OrderBy(
+        foreach ((PendingObjectCall<TState> call, (long revision, string dataLossReason)) in _callsAwaitingPeerSnapshot.OrderBy(
             static waiting => waiting.Value.Revision))
         {
-            bool isStored = Header?.Revision >= revision;
+            bool isStored = Header?.CheckpointRevision >= revision;
             bool isFinished = reason is not null || isStored || host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout;
-            if (isFinished && _delegatedCalls.TryRemove(call, out _))
+            if (isFinished && _callsAwaitingPeerSnapshot.TryRemove(call, out _))
                 call.CompleteWith(isStored ? null : reason ?? (Exception)new InvalidOperationException(dataLossReason));
         }
     }
@@ -279,20 +287,20 @@ internal sealed class ObjectSnapshotManager<TState>(
     private void ApplySnapshotRequest(bool isLocal)
     {
         if (isLocal)
-            Volatile.Write(ref _requestedRevision, _schedule.LastCommandRevision);
+            Volatile.Write(ref _snapshotRequestedForRevision, _schedule.LastCommandRevision);
         else if (_schedule.LastCommandRevision > LastCheckpointRevision && !warnings.BlocksSnapshots && !_replicaSelector.PrefersOtherReplica)
             _schedule.RequestSnapshot();
     }
 
     // Whether a stalled replica still needs a snapshot. A checkpoint is not enough, because its writer may be slow or have stopped.
     private bool IsSnapshotAwaited(long stalledAtRevision) =>
-        stalledAtRevision > (Header?.Revision ?? 0) && stalledAtRevision <= _schedule.LastCommandRevision
-            && stalledAtRevision > (_reader.ReadHeader()?.Revision ?? 0);
+        stalledAtRevision > (Header?.CheckpointRevision ?? 0) && stalledAtRevision <= _schedule.LastCommandRevision
+            && stalledAtRevision > (_reader.ReadSnapshotHeader()?.CheckpointRevision ?? 0);
 
     private async Task CompareStatesAsync()
     {
         await WriteControlEntryAsync(ObjectLogEntry.HashRequestMarker, default).InPlace();
-        if (_hashComparer.Hash is { } hash)
+        if (_hashComparer.LocalStateHash is { } hash)
             await WriteControlEntryAsync(hash, default).InPlace();
     }
 
@@ -302,25 +310,25 @@ internal sealed class ObjectSnapshotManager<TState>(
         long newestChunkRevision = _reader.ReadOrphanChunkRevision();
         _orphanChunkCheck = newestChunkRevision == 0 ? null : (host.Node.Time.GetTimestamp(), newestChunkRevision);
         if (newestChunkRevision > 0 && newestChunkRevision == previousChunkRevision)
-            _deleteJob.Start(() => _writer.DeleteOrphanChunksAsync(0, newestChunkRevision));
+            _deleteOldDataJob.Start(() => _writer.DeleteOrphanChunksAsync(0, newestChunkRevision));
     }
 
     // Returns why a snapshot by this build would lose data, or null if it would not.
-    private string? FindDataLoss() => state.UnknownPropertyPaths.Count > 0
+    private string? FindDataLossReason() => state.UnknownPropertyPaths.Count > 0
         ? $"The stored state of the object '{keys.Name}' has values for {string.Join(", ", state.UnknownPropertyPaths)}, which this build does not "
             + "have. To preserve those values, this replica stores no snapshot, so commands accumulate. Deploy a build with those properties, and "
             + "clear them in a migration before you remove them."
         : roster.FindPeerWithExtraProperty() is { } peer
             ? $"This replica stores no snapshot of the object '{keys.Name}', because the replica on member {peer.Declaration.MemberId} has "
-                + $"{peer.ExtraPropertyPath} and this build does not. Finish the rollout, or remove that member if it is gone."
+                + $"{peer.PeerOnlyPropertyPath} and this build does not. Finish the rollout, or remove that member if it is gone."
             : null;
 
     // Called on any thread, just before the snapshot is committed. Throws if the snapshot could now lose another build's data.
-    private void CheckBeforeCommit(SnapshotHeader? currentHeader, long knownRevision)
+    private void CheckBeforeCommit(ObjectSnapshotHeader? currentHeader, long knownRevision)
     {
         ObjectSchema? storedSchema = roster.Refresh().StoredSchema;
         if (roster.FindPeerWithExtraProperty() is not null
-            || ((currentHeader?.Revision ?? 0) != knownRevision && codec.Schema is { } localSchema
+            || ((currentHeader?.CheckpointRevision ?? 0) != knownRevision && codec.Schema is { } localSchema
                 && storedSchema?.FindMemberUnknownTo(localSchema) is not null))
         {
             throw AbandonedError("another build changed the object meanwhile");
@@ -334,7 +342,7 @@ internal sealed class ObjectSnapshotManager<TState>(
         };
 
     private async Task StoreSnapshotAsync(
-        KeyValue checkpoint, SnapshotHeader header, SerializedState bytes, long appliedRevision, Action<SnapshotHeader?> validate,
+        KeyValue checkpoint, ObjectSnapshotHeader header, SerializedState bytes, long appliedRevision, Action<ObjectSnapshotHeader?> validate,
         PendingObjectCall<TState> call)
     {
         try
@@ -364,17 +372,17 @@ internal sealed class ObjectSnapshotManager<TState>(
         throw new RaftKvException(warning, WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
-    private void ReportDivergence(SnapshotHeader header, StateDifference difference)
+    private void ReportDivergence(ObjectSnapshotHeader header, StateDifference difference)
     {
         // Until this replica is declared as running, it serves no calls, and an older build may legitimately reset properties that it lacks.
         if (roster.CurrentView.LocalDeclaration is { StalledAtRevision: 0 } localDeclaration
             && localDeclaration.StoredAtRevision <= header.StoredAtRevision)
-            warnings.ReportDivergence($"another replica had a different state at revision {header.Revision}, in {difference.Path}, "
+            warnings.ReportDivergence($"another replica had a different state at revision {header.CheckpointRevision}, in {difference.Path}, "
                 + "and this replica has adopted that state");
         else if (ReplayVerifier.ExpectsEqualState)
             warnings.ReportDivergence(
                 $"replaying the stored commands changed {difference.Path}, so this replica has adopted a running replica's state");
     }
 
-    private sealed record Checkpoint(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> Compare);
+    private sealed record CheckpointStateHash(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> Compare);
 }

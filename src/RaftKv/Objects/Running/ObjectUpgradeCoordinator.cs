@@ -8,16 +8,16 @@ namespace RaftKv.Objects;
 /// <param name="targetVersion">See <see cref="IVersionedState.TargetVersion"/>.</param>
 /// <param name="wake">Schedules another step of the replica.</param>
 internal sealed class ObjectUpgradeCoordinator<TState>(
-    ObjectHostServices host, string name, ReplicaRoster roster, CommandSender<TState> sender, int targetVersion, Action wake)
+    ObjectHostServices host, string name, ReplicaRoster roster, ObjectCommandSender<TState> sender, int targetVersion, Action wake)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly BackgroundJob _declareJob = new(host, name, "declare what this replica knows", RetryDelay, wake);
-    private readonly BackgroundJob _migrateJob = new(host, name, "migrate its state", RetryDelay);
-    private readonly BackgroundJob _probeJob = new(host, name, "delete the declarations of ended replicas", RetryDelay);
+    private readonly ThrottledBackgroundJob _storeDeclarationJob = new(host, name, "declare what this replica knows", RetryDelay, wake);
+    private readonly ThrottledBackgroundJob _migrateJob = new(host, name, "migrate its state", RetryDelay);
+    private readonly ThrottledBackgroundJob _pruneDeclarationsJob = new(host, name, "delete the declarations of ended replicas", RetryDelay);
     private volatile bool _hasTriedToDeclare;
     private volatile bool _hasTriedToMigrate;
-    private bool? _dryRunSucceeded;
+    private bool? _migrationDryRunSucceeded;
     private bool _isReplayConfirmed;
 
     /// <summary>
@@ -33,15 +33,15 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
     public bool HasWork { get; private set; } = true;
 
     /// <summary>Called when a migration in the log has thrown. The migration is not retried until a restart.</summary>
-    public void OnMigrationFailed() => _dryRunSucceeded = false;
+    public void OnMigrationFailed() => _migrationDryRunSucceeded = false;
 
     /// <summary>Keeps the declarations up to date. A stalled replica does this too.</summary>
     public void UpdateDeclarations()
     {
-        if (!roster.IsDeclarationCurrent && _declareJob.CanStart)
-            _declareJob.Start(DeclareReplicaAsync);
-        if (roster.NeedsProbe && _probeJob.CanStart && !_migrateJob.IsRunning)
-            _probeJob.Start(roster.ProbeAndPruneAsync);
+        if (!roster.IsDeclarationCurrent && _storeDeclarationJob.CanStart)
+            _storeDeclarationJob.Start(DeclareReplicaAsync);
+        if (roster.MustProbeMembers && _pruneDeclarationsJob.CanStart && !_migrateJob.IsRunning)
+            _pruneDeclarationsJob.Start(roster.ProbeAndPruneAsync);
     }
 
     /// <param name="version">The version of the state.</param>
@@ -59,15 +59,15 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
         // Read the flags first. If an attempt has finished, its effects are then visible to the reads below.
         (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
         bool isDeclared = roster.IsDeclarationCurrent;
-        bool isMigrationDue = version < targetVersion && _dryRunSucceeded != false;
+        bool isMigrationDue = version < targetVersion && _migrationDryRunSucceeded != false;
         bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindIncompatibility(roster.CurrentView, targetVersion) is null
-            && (_dryRunSucceeded ??= dryRunMigration(targetVersion));
+            && (_migrationDryRunSucceeded ??= dryRunMigration(targetVersion));
         if (mayMigrate && _migrateJob.CanStart)
             _migrateJob.Start(MigrateAsync);
         UpdateDeclarations();
         if (hasTriedToDeclare && (!mayMigrate || hasTriedToMigrate))
             IsReadyToServe = true;
-        HasWork = !IsReadyToServe || !isDeclared || isMigrationDue || roster.NeedsProbe;
+        HasWork = !IsReadyToServe || !isDeclared || isMigrationDue || roster.MustProbeMembers;
     }
 
     private async Task DeclareReplicaAsync()
@@ -88,7 +88,8 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
     {
         try
         {
-            if (!(await roster.ProbeAndPruneAsync().InPlace()).Values.Any(response => response is null || response.LatestVersion < targetVersion))
+            if (!(await roster.ProbeAndPruneAsync().InPlace()).Values.Any(
+                response => response is null || response.SupportedStateVersionMax < targetVersion))
                 await sender.MigrateAsync(targetVersion).InPlace();
         }
         finally

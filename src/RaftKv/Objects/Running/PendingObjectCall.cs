@@ -6,24 +6,25 @@ internal abstract class PendingObjectCall<TState>
     private CancellationTokenRegistration _cancellation;
 
     /// <summary>The serialized command, or null for other kinds of calls.</summary>
-    public byte[]? Command { get; init; }
+    public byte[]? SerializedCommand { get; init; }
 
-    /// <summary>For a checkpoint, <see cref="ObjectLogEntry.PreviousCheckpoint"/>; for a query, the revision that it must see.</summary>
+    /// <summary>For a checkpoint, <see cref="ObjectLogEntry.PreviousCheckpointRevision"/>; for a query, the revision that it must see.</summary>
     public long Revision { get; init; }
 
-    /// <summary>For a migration, <see cref="ObjectLogEntry.MigrationVersion"/>.</summary>
-    public int MigrationVersion { get; init; }
+    /// <summary>For a migration, <see cref="ObjectLogEntry.MigrationTargetVersion"/>.</summary>
+    public int MigrationTargetVersion { get; init; }
 
     /// <summary>
-    /// The command as deserialized from <see cref="Command"/>. Cleared when it is applied, because the state may then reference parts of it.
+    /// The command as deserialized from <see cref="SerializedCommand"/>. Cleared when it is applied, because the state may then reference parts of
+    /// it.
     /// </summary>
-    public ICommand<TState>? CommandCopy { get; set; }
+    public ICommand<TState>? DeserializedCommand { get; set; }
 
     /// <summary>For a query that has run, identifies the state that it saw: the replica's load count and the revision of its last command.</summary>
     public (long Loads, long Revision)? ObservedState { get; set; }
 
     /// <summary>Whether the caller expects a value from <c>Apply</c>.</summary>
-    public bool HasResult { get; init; }
+    public bool ExpectsResult { get; init; }
 
     /// <summary>The timestamp at which the call began to wait.</summary>
     public long StartedAt { get; set; }

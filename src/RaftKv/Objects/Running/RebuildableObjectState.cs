@@ -10,13 +10,13 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     where TState : class, new()
 {
     // The determinism check applies every command twice. It is skipped above this count, because it would slow down a busy object.
-    private const int ReplayCheckCommandsMax = 4096;
+    private const int DeterminismCheckCommandsMax = 4096;
 
     // Above this size, a state is released before its copy is deserialized, so that it is not in memory twice. After a failed snapshot, it is kept.
     private const int SmallStateBytesMax = 8 * 1024 * 1024;
 
     // The commands and migrations applied since _baseStateBytes. A nonzero version marks a migration.
-    private readonly List<(ReadOnlyMemory<byte> Command, int Version)> _stepsSinceBase = [];
+    private readonly List<(ReadOnlyMemory<byte> Command, int Version)> _changesSinceBaseState = [];
     private SerializedState? _baseStateBytes;
     private bool _isBaseFromThisBuild;
     private bool _hasFailedRoundTrip;
@@ -31,13 +31,13 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     public SortedSet<string> UnknownPropertyPaths { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The total size of the commands that a pending rebuild replays, or 0 if no rebuild is pending.</summary>
-    public long PendingReplayBytes => _value is null ? _stepsSinceBase.Sum(static step => (long)step.Command.Length) : 0;
+    public long PendingReplayBytes => _value is null ? _changesSinceBaseState.Sum(static step => (long)step.Command.Length) : 0;
 
     /// <summary>Frees the memory of a state that is about to be loaded again.</summary>
     public void Release()
     {
         (_value, _baseStateBytes) = (null, null);
-        _stepsSinceBase.Clear();
+        _changesSinceBaseState.Clear();
     }
 
     /// <param name="bytes">The serialized state, or null for a new state.</param>
@@ -77,7 +77,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         }
         if (!isDryRun)
         {
-            _stepsSinceBase.Add(step);
+            _changesSinceBaseState.Add(step);
             _value = state;
         }
         return null;
@@ -97,7 +97,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         {
             (SerializedState bytes, Func<TState, StateDifference?> compare) = SerializeWithComparer();
             bool isStateSmall = bytes.Length <= SmallStateBytesMax;
-            if (checksDeterminism && isStateSmall && _stepsSinceBase.Count <= ReplayCheckCommandsMax
+            if (checksDeterminism && isStateSmall && _changesSinceBaseState.Count <= DeterminismCheckCommandsMax
                 && Replay() is (var replayedState, IsComplete: true)
                 && compare(replayedState) is not null && !codec.WriteState(replayedState).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
@@ -111,7 +111,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
             TState copy = codec.ReadState(bytes, droppedPaths: null);
             if (compare(copy) is { } roundTripDifference)
                 throw new InvalidDataException(roundTripDifference.Advice);
-            _stepsSinceBase.Clear();
+            _changesSinceBaseState.Clear();
             (_value, _baseStateBytes, _isBaseFromThisBuild, _hasFailedRoundTrip, failure) = (copy, bytes, true, false, null);
             return (bytes, compare);
         }
@@ -142,7 +142,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     private (TState State, bool IsComplete) Replay()
     {
         (TState state, bool isComplete) = (ReadBaseState(), true);
-        foreach ((ReadOnlyMemory<byte> bytes, int version) in _stepsSinceBase)
+        foreach ((ReadOnlyMemory<byte> bytes, int version) in _changesSinceBaseState)
         {
             ICommand<TState>? command = version == 0 ? ReadCommand(bytes) : null;
             try

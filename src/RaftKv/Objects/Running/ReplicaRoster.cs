@@ -15,21 +15,21 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
 {
     private const int AttemptsMax = 16;
 
-    private readonly ObjectHostServices _host = scheduler.Host;
-    private readonly StoredObjectReader _reader = new(scheduler.Host.Reader, keys);
+    private readonly ObjectHostServices _host = scheduler.HostServices;
+    private readonly StoredObjectReader _reader = new(scheduler.HostServices.Reader, keys);
     private readonly Lock _lock = new();
     private volatile ReplicaRosterView _currentView = new(0, null, 0, null, []);
-    private volatile bool _needsProbe;
+    private volatile bool _mustProbeMembers;
 
     /// <inheritdoc cref="ObjectReplicaDescriptor.ReplicaId"/>
     /// <remarks>
     /// Bits 46 and 47 are clear, so that incrementing the ID never sets the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build
     /// ID. It therefore treats this replica as another build, and records every outcome while this replica runs.
     /// </remarks>
-    public long ReplicaId { get; } = scheduler.Host.Node.DrawNumber() & ~(3L << 46);
+    public long ReplicaId { get; } = scheduler.HostServices.Node.DrawNumber() & ~(3L << 46);
 
     /// <inheritdoc cref="IVersionedState.LatestVersion"/>
-    public required int LatestVersion { get; init; }
+    public required int SupportedStateVersionMax { get; init; }
 
     public ReplicaRosterView CurrentView => _currentView;
 
@@ -40,15 +40,15 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     public bool IsPriorityRecorder { get; set; }
 
     /// <summary>Whether the store has this replica's current declaration.</summary>
-    public bool IsDeclarationCurrent => HasDeclared && _currentView.LocalDeclaration?.StalledAtRevision == StalledAtRevision;
+    public bool IsDeclarationCurrent => HasStoredDeclaration && _currentView.LocalDeclaration?.StalledAtRevision == StalledAtRevision;
 
     /// <summary>
     /// Whether another member's declaration has blocked an action since that member was last probed. Its replica may have stopped since.
     /// </summary>
-    public bool NeedsProbe => _needsProbe;
+    public bool MustProbeMembers => _mustProbeMembers;
 
     /// <summary>Whether this replica has stored a declaration, and has determined <see cref="HasPropertiesOthersWouldDrop"/>.</summary>
-    public bool HasDeclared { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+    public bool HasStoredDeclaration { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     /// <summary>Whether the last attempt to store the declaration failed for a reason that may last, such as a full disk.</summary>
     public bool IsDeclarationRejected { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
@@ -100,7 +100,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
         HasPropertiesOthersWouldDrop |= peers.Any(
             peer =>
                 peer.LacksLocalProperty && stoppedReplicas.Any(former => former.Schema?.FindMemberUnknownTo(peer.Declaration.Schema!) is not null));
-        (HasDeclared, IsDeclarationRejected) = (true, false);
+        (HasStoredDeclaration, IsDeclarationRejected) = (true, false);
         await DeleteDeclarationsAsync(stoppedReplicas).InPlace();
     }
 
@@ -110,7 +110,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
         long member = _host.Node.Status.NodeId.Value;
         ObjectReplicaDescriptor localDeclaration = new()
         {
-            MemberId = member, ReplicaId = ReplicaId, LatestVersion = LatestVersion, StalledAtRevision = StalledAtRevision,
+            MemberId = member, ReplicaId = ReplicaId, SupportedStateVersionMax = SupportedStateVersionMax, StalledAtRevision = StalledAtRevision,
             IsPriorityRecorder = IsPriorityRecorder,
             SchemaBytes = schemaBytes.Length <= _host.PayloadBytesMax ? schemaBytes : default,
         };
@@ -126,12 +126,13 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// <returns>The members' responses.</returns>
     public async Task<Dictionary<long, ObjectVersionProber.ProbeResponse?>> ProbeAndPruneAsync()
     {
-        _needsProbe = false;
+        _mustProbeMembers = false;
         ObjectReplicaDescriptor[] peerDeclarations = [.. _currentView.Peers.Select(static peer => peer.Declaration)];
         Dictionary<long, ObjectVersionProber.ProbeResponse?> responses = await scheduler.Prober.QueryAsync(keys.Name).InPlace();
         // Keep the declaration of a member that is reopening the object, because that member replaces the declaration itself.
         await DeleteDeclarationsAsync(
-            peerDeclarations.Where(entry => HasStopped(entry) || responses.GetValueOrDefault(entry.MemberId) is { LatestVersion: null })).InPlace();
+            peerDeclarations.Where(
+                entry => HasStopped(entry) || responses.GetValueOrDefault(entry.MemberId) is { SupportedStateVersionMax: null })).InPlace();
         return responses;
     }
 
@@ -152,7 +153,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
 
     /// <summary>Returns why the state must not be migrated to a version yet, or null if every replica supports that version.</summary>
     public string? FindIncompatibility(ReplicaRosterView view, int version) =>
-        Array.Find(view.Peers, peer => peer.Declaration.LatestVersion < version && IsActive(peer, mustBeReachable: false)) is { } older
+        Array.Find(view.Peers, peer => peer.Declaration.SupportedStateVersionMax < version && IsActive(peer, mustBeReachable: false)) is { } older
             ? $"The replica of '{keys.Name}' on member {older.Declaration.MemberId} does not know version {version} of the state."
             : null;
 
@@ -162,7 +163,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// </remarks>
     public PeerReplicaInfo? FindPeerWithExtraProperty() =>
         Array.Find(_currentView.Peers, peer =>
-            peer is { ExtraPropertyPath: not null, Declaration.StalledAtRevision: 0 } && IsActive(peer, mustBeReachable: false));
+            peer is { PeerOnlyPropertyPath: not null, Declaration.StalledAtRevision: 0 } && IsActive(peer, mustBeReachable: false));
 
     /// <summary>
     /// A running replica that gets a head start over this one (<see cref="ObjectReplicaDescriptor.IsPriorityRecorder"/>); null if there is none.
@@ -183,9 +184,10 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     {
         bool hasDifferentSchema = schema is not null && !declaration.SchemaBytes.IsEmpty
             && !declaration.SchemaBytes.Span.SequenceEqual(schemaBytes.Span);
-        return new PeerReplicaInfo(declaration, declaration.LatestVersion != LatestVersion || hasDifferentSchema, hasDifferentSchema)
+        return new PeerReplicaInfo(
+            declaration, declaration.SupportedStateVersionMax != SupportedStateVersionMax || hasDifferentSchema, hasDifferentSchema)
         {
-            ExtraPropertyPath = hasDifferentSchema ? declaration.Schema!.FindMemberUnknownTo(schema!) : null,
+            PeerOnlyPropertyPath = hasDifferentSchema ? declaration.Schema!.FindMemberUnknownTo(schema!) : null,
             LacksLocalProperty = hasDifferentSchema && schema!.FindMemberUnknownTo(declaration.Schema!) is not null,
         };
     }
@@ -194,7 +196,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     {
         if (HasStopped(peer.Declaration) || (mustBeReachable && IsUnreachable(peer.Declaration.MemberId)))
             return false;
-        _needsProbe |= peer.Declaration.MemberId != _host.Node.Status.NodeId.Value;
+        _mustProbeMembers |= peer.Declaration.MemberId != _host.Node.Status.NodeId.Value;
         return true;
     }
 
@@ -204,7 +206,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// RevisionBump revisions. If a running replica's declaration gets that old and is deleted, the replica stores it again.
     /// </remarks>
     public bool HasStopped(ObjectReplicaDescriptor declaration) => declaration.MemberId == _host.Node.Status.NodeId.Value
-        ? !scheduler.Runners.Any(runner => runner.Id == declaration.ReplicaId && runner.LatestVersion is not null)
+        ? !scheduler.Runners.Any(runner => runner.Id == declaration.ReplicaId && runner.SupportedStateVersionMax is not null)
         : _host.Signal.Revision - declaration.StoredAtRevision >= StoreRecovery.RevisionBump
             || (_host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declaration.MemberId));
 
@@ -216,7 +218,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
             ReplicaRosterView view = Refresh();
             if (view.StoredSchema is not null)
                 schema.RequireSameEnumValues(view.StoredSchema);
-            if (schema.Extend(view.StoredSchema)?.Write() is not { } mergedSchema)
+            if (schema.ExtendStoredSchema(view.StoredSchema)?.Write() is not { } mergedSchema)
                 return;
             if (mergedSchema.Length > _host.PayloadBytesMax)
             {
@@ -259,7 +261,7 @@ internal sealed record ReplicaRosterView(
 internal sealed record PeerReplicaInfo(ObjectReplicaDescriptor Declaration, bool IsOtherBuild, bool HasOtherSchema)
 {
     /// <summary>The path of a property in the other replica's state that this build lacks, or null if there is none.</summary>
-    public string? ExtraPropertyPath { get; init; }
+    public string? PeerOnlyPropertyPath { get; init; }
 
     /// <summary>Whether the other replica lacks a property of this build's state.</summary>
     public bool LacksLocalProperty { get; init; }

@@ -8,7 +8,7 @@ internal sealed class ReplicaStallTracker(ObjectHostServices host, ObjectKeyLayo
 {
     // Calls wait this long even if no other replica runs, because one may be starting, or its snapshot may be in flight. After that the replica
     // reports a fault, and still waits for the snapshot.
-    private static readonly TimeSpan FaultDelay = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan StallTimeBeforeFault = TimeSpan.FromSeconds(3);
 
     private readonly StoredObjectReader _reader = new(host.Reader, keys);
     private volatile StalledCommand? _stalledCommand;
@@ -35,14 +35,14 @@ internal sealed class ReplicaStallTracker(ObjectHostServices host, ObjectKeyLayo
     {
         if (_stalledCommand is not { Position: var position } stalledCommand)
             return false;
-        if (_reader.HasFailed(position) || _reader.ReadHeader()?.Revision > position.Revision
+        if (_reader.HasFailed(position) || _reader.ReadSnapshotHeader()?.CheckpointRevision > position.Revision
             || host.Reader.Get(stalledCommand.Key.Span)?.ModRevision != position.Revision)
         {
             _stalledCommand = null;
             return false;
         }
         roster.Refresh();
-        return host.Node.Time.GetElapsedTime(stalledCommand.StalledAt) < FaultDelay ? true : throw stalledCommand.Fault;
+        return host.Node.Time.GetElapsedTime(stalledCommand.StalledAt) < StallTimeBeforeFault ? true : throw stalledCommand.Fault;
     }
 
     private sealed record StalledCommand(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, long StalledAt);

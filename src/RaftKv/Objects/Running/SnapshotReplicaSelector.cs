@@ -7,7 +7,7 @@ namespace RaftKv.Objects;
 internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRoster roster)
 {
     // How long to wait for the preferred replica. It is shorter than the patience of a stalled replica, which waits for the same snapshot.
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PreferredReplicaTimeout = TimeSpan.FromSeconds(2);
 
     private volatile TaskCompletionSource _snapshotStored = new();
     private long _snapshotRevision;
@@ -24,7 +24,7 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
         other => other.HasSentEntry(Volatile.Read(ref _lastEntryId))
             || other.StoredAtRevision < (roster.CurrentView.LocalDeclaration?.StoredAtRevision ?? long.MaxValue));
 
-    public void OnCommands(long revision, long entryId)
+    public void OnCommandEntry(long revision, long entryId)
     {
         Volatile.Write(ref _lastEntryId, entryId);
         if (roster.CurrentView.LocalDeclaration?.HasSentEntry(entryId) == true)
@@ -41,7 +41,7 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
     /// <summary>Waits for a snapshot that includes a revision. Returns false if none is stored in time.</summary>
     public async Task<bool> WaitForSnapshotAsync(long revision, CancellationToken cancellationToken)
     {
-        Task timeout = Task.WhenAny(Task.Delay(WaitTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
+        Task timeout = Task.WhenAny(Task.Delay(PreferredReplicaTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
         for (Task snapshotStoredTask = _snapshotStored.Task; Volatile.Read(ref _snapshotRevision) < revision; snapshotStoredTask =
             _snapshotStored.Task)
         {

@@ -15,7 +15,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private const int EntryOverheadBytes = 128;
 
     // The maximum average write rate of snapshots that are triggered by time alone.
-    private const double BytesPerSecondMax = 100_000;
+    private const double TimedSnapshotBytesPerSecondMax = 100_000;
 
     // The interval starts short, so that a developer sees serialization errors early. It then doubles, so that a rarely changed object gets few
     // snapshots.
@@ -26,12 +26,12 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private static readonly TimeSpan RetentionDuringErasure = TimeSpan.FromSeconds(1);
 
     // Followers wait this much longer, so that the leader does the work if it runs the object.
-    public static readonly TimeSpan FollowerDelay = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan FollowerExtraDelay = TimeSpan.FromSeconds(3);
 
     private readonly Queue<(long Revision, long SeenAt)> _pendingTruncations = new();
     private TimeSpan _interval = IntervalMin;
     private long _lastCheckpointAt = time.GetTimestamp();
-    private long _logBytes;
+    private long _logBytesSinceCheckpoint;
     private long _stateBytes;
     private long _lastCommandRevision;
     private long _snapshotRevision;
@@ -43,8 +43,9 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     /// <param name="freeBytes">
     /// The space left in the store. The snapshot is taken earlier if the entries would use up the space that it needs.
     /// </param>
-    public bool IsLogLong(long freeBytes) =>
-        _logBytes >= Math.Min(Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(LowSpaceLogBytesMin, _stateBytes / 8), freeBytes - _stateBytes));
+    public bool IsLogLongEnoughToSnapshot(long freeBytes) =>
+        _logBytesSinceCheckpoint >= Math.Min(
+            Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(LowSpaceLogBytesMin, _stateBytes / 8), freeBytes - _stateBytes));
 
     /// <summary>The revision of the newest entry with commands; 0 if the loaded snapshot includes all.</summary>
     public long LastCommandRevision => _lastCommandRevision;
@@ -55,7 +56,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     /// <summary>
     /// Counts a rollback, which replays the log, toward the next snapshot. After several rollbacks, a snapshot is cheaper than more replays.
     /// </summary>
-    public void OnRollback(long replayedBytes) => _logBytes += replayedBytes / 8;
+    public void OnRollback(long replayedBytes) => _logBytesSinceCheckpoint += replayedBytes / 8;
 
     /// <summary>Called when the replica has loaded the snapshot at a revision. The revision is 0 if there is no snapshot.</summary>
     public void Reset(long revision)
@@ -63,32 +64,32 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
         // Keep the pending truncations unless the revision went back. Otherwise a replica that reloads often would never delete entries.
         if (revision < _snapshotRevision)
             _pendingTruncations.Clear();
-        (_snapshotRevision, _logBytes, _stateBytes, _lastCommandRevision, _isSnapshotRequested) = (0, 0, 0, 0, false);
+        (_snapshotRevision, _logBytesSinceCheckpoint, _stateBytes, _lastCommandRevision, _isSnapshotRequested) = (0, 0, 0, 0, false);
     }
 
-    public void OnCommands(KeyValue entry) =>
-        (_lastCommandRevision, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryOverheadBytes);
+    public void OnCommandEntry(KeyValue entry) =>
+        (_lastCommandRevision, _logBytesSinceCheckpoint) = (entry.ModRevision, _logBytesSinceCheckpoint + entry.Value.Length + EntryOverheadBytes);
 
     // The interval doubles even if the snapshot fails, because each failed checkpoint stays in the log and is replayed at every start.
     public void OnCheckpoint()
     {
-        (_logBytes, _lastCheckpointAt, _isSnapshotRequested) = (0, time.GetTimestamp(), false);
+        (_logBytesSinceCheckpoint, _lastCheckpointAt, _isSnapshotRequested) = (0, time.GetTimestamp(), false);
         _interval = _interval * 2 < IntervalMax ? _interval * 2 : IntervalMax;
     }
 
-    public void OnSnapshot(SnapshotHeader header)
+    public void OnSnapshot(ObjectSnapshotHeader header)
     {
-        if (header.Revision == _snapshotRevision)
+        if (header.CheckpointRevision == _snapshotRevision)
             return;
-        (_snapshotRevision, _stateBytes) = (header.Revision, header.Length);
-        _pendingTruncations.Enqueue((header.Revision, time.GetTimestamp()));
+        (_snapshotRevision, _stateBytes) = (header.CheckpointRevision, header.StateLength);
+        _pendingTruncations.Enqueue((header.CheckpointRevision, time.GetTimestamp()));
     }
 
     /// <summary>Returns the time until the next snapshot is due. Zero or less means that it is due now.</summary>
     public TimeSpan TimeUntilSnapshot(bool isLeader) => _isSnapshotRequested ? TimeSpan.Zero
         : _lastCommandRevision <= _snapshotRevision ? TimeSpan.MaxValue
         : TimeSpan.FromSeconds(
-            Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - ElapsedMinusFollowerDelay(_lastCheckpointAt, isLeader);
+            Math.Max(_interval.TotalSeconds, _stateBytes / TimedSnapshotBytesPerSecondMax)) - ElapsedMinusFollowerDelay(_lastCheckpointAt, isLeader);
 
     /// <summary>Whether entries wait to be deleted.</summary>
     public bool HasPendingTruncations => _pendingTruncations.Count > 0;
@@ -106,5 +107,6 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
         return revision;
     }
 
-    private TimeSpan ElapsedMinusFollowerDelay(long since, bool isLeader) => time.GetElapsedTime(since) - (isLeader ? TimeSpan.Zero : FollowerDelay);
+    private TimeSpan ElapsedMinusFollowerDelay(long since, bool isLeader) =>
+        time.GetElapsedTime(since) - (isLeader ? TimeSpan.Zero : FollowerExtraDelay);
 }

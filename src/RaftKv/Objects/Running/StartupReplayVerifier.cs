@@ -7,7 +7,7 @@ namespace RaftKv.Objects;
 internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRoster roster)
 {
     // The assumed minimum speed of storing a snapshot.
-    private const double BytesPerSecondMin = 1_000_000;
+    private const double SnapshotWriteBytesPerSecondMin = 1_000_000;
 
     // How long to wait for a small snapshot while there is a leader. The other replicas may have crashed, or may be unable to store one.
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
@@ -17,7 +17,7 @@ internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRost
     private long _waitStartedAt;
 
     /// <summary>The revision that a snapshot must include to confirm the replay, or 0 if the replica waits for none.</summary>
-    public long AwaitedRevision { get; private set; }
+    public long AwaitedSnapshotRevision { get; private set; }
 
     /// <summary>Whether a difference from that snapshot proves a changed command. A build with fewer properties differs anyway.</summary>
     public bool ExpectsEqualState { get; private set; }
@@ -32,22 +32,25 @@ internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRost
         if (_isDone)
             return true;
         // The replay ends at this replica's declaration. Until the replica has seen that, its member may still be catching up.
-        if (!_hasBegun && roster is { HasDeclared: true, CurrentView.LocalDeclaration: { } declaration }
+        if (!_hasBegun && roster is { HasStoredDeclaration: true, CurrentView.LocalDeclaration: { } declaration }
             && appliedRevision >= declaration.StoredAtRevision)
         {
             (_hasBegun, _waitStartedAt) = (true, host.Node.Time.GetTimestamp());
-            AwaitedRevision = snapshotRevision < declaration.StoredAtRevision && !roster.HasPropertiesOthersWouldDrop ? lastCommandRevision : 0;
+            AwaitedSnapshotRevision = snapshotRevision < declaration.StoredAtRevision && !roster.HasPropertiesOthersWouldDrop
+                ? lastCommandRevision
+                : 0;
             ExpectsEqualState = !roster.CurrentView.Peers.Any(static other => other.LacksLocalProperty);
         }
         if (host.Node.Leader is null)
             _waitStartedAt = host.Node.Time.GetTimestamp();
-        if (AwaitedRevision <= snapshotRevision || stateBytes is null || !roster.FindRunningPeers().Any()
-            || host.Node.Time.GetElapsedTime(_waitStartedAt) >= SnapshotTimeout + TimeSpan.FromSeconds(stateBytes.Value / BytesPerSecondMin))
+        if (AwaitedSnapshotRevision <= snapshotRevision || stateBytes is null || !roster.FindRunningPeers().Any()
+            || host.Node.Time.GetElapsedTime(_waitStartedAt) >= SnapshotTimeout + TimeSpan.FromSeconds(
+                stateBytes.Value / SnapshotWriteBytesPerSecondMin))
         {
-            (AwaitedRevision, ExpectsEqualState) = (0, false);
+            (AwaitedSnapshotRevision, ExpectsEqualState) = (0, false);
         }
-        roster.StalledAtRevision = AwaitedRevision;
-        _isDone = _hasBegun && AwaitedRevision == 0 && roster.IsDeclarationCurrent;
+        roster.StalledAtRevision = AwaitedSnapshotRevision;
+        _isDone = _hasBegun && AwaitedSnapshotRevision == 0 && roster.IsDeclarationCurrent;
         // A store that rejects writes cannot confirm anything, and must stay readable.
         return _isDone || roster.IsDeclarationRejected || host.Proposer.RefusesPuts;
     }

@@ -15,7 +15,7 @@ internal sealed class JsonSchemaAdapter
 
     // The generation of this build's newest property. An unknown property from an older generation must not be dropped, because this build may have
     // renamed it.
-    private readonly int _newestGeneration;
+    private readonly int _newestPropertyGeneration;
 
     public JsonSchemaAdapter(ObjectSchema local, ObjectSchema? stored, bool ignoresCase)
     {
@@ -24,7 +24,7 @@ internal sealed class JsonSchemaAdapter
         _commandsNeedingDefaults =
             [.. local.Commands.Members!.Where(entry => NeedsDefaults(entry.Value, FindStoredCommandShape(entry.Key)))
                 .Select(static entry => entry.Key)];
-        _newestGeneration = local.State.PairWith(stored?.State, "").Where(static pair => !pair.Own.IsComputed)
+        _newestPropertyGeneration = local.State.PairWith(stored?.State, "").Where(static pair => !pair.Own.IsComputed)
             .Max(static pair => pair.Other?.Since ?? int.MaxValue);
     }
 
@@ -146,7 +146,7 @@ internal sealed class JsonSchemaAdapter
 
         private void DropUnknownProperty(string path, JsonShape? stored)
         {
-            if (droppedPaths is null || stored is null || stored.Since < adapter._newestGeneration)
+            if (droppedPaths is null || stored is null || stored.Since < adapter._newestPropertyGeneration)
             {
                 throw new InvalidDataException($"The stored data has a value for {path}, a property that this build does not have. If the property "
                     + $"was renamed, give it [JsonPropertyName(\"{_pathSegments[^1]}\")]. Otherwise restore the property, "

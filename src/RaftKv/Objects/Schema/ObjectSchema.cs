@@ -78,7 +78,7 @@ internal sealed class ObjectSchema
     }
 
     /// <summary>Returns the stored schema extended by this one; null if it already covers this one.</summary>
-    public ObjectSchema? Extend(ObjectSchema? storedSchema)
+    public ObjectSchema? ExtendStoredSchema(ObjectSchema? storedSchema)
     {
         ObjectSchema merged = storedSchema is null ? new ObjectSchema { Name = Name } : Read(storedSchema.Write());
         merged.Generation++;

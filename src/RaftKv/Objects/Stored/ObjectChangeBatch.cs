@@ -19,7 +19,7 @@ internal sealed class ObjectChangeBatch
     public bool HasDeclarationChanges { get; init; }
 
     /// <summary>The header of the newest snapshot among the changes, or null if there is none.</summary>
-    public SnapshotHeader? Header { get; init; }
+    public ObjectSnapshotHeader? Header { get; init; }
 
     /// <summary>Whether this is a full load, which replaces the replica's state with <see cref="State"/>.</summary>
     public bool IsFullLoad { get; init; }

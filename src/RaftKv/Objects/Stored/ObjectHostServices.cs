@@ -39,7 +39,7 @@ internal sealed class ObjectHostServices
     public required long QuotaBytes { get; init; }
 
     /// <summary>The bytes beyond <see cref="QuotaBytes"/> that are reserved for work that frees space.</summary>
-    public required long ReserveBytes { get; init; }
+    public required long ReserveBytesBeyondQuota { get; init; }
 
     /// <summary>
     /// Configures the cluster so that objects do not fill the history. Takes the store's size at the object's first use. Idempotent.
@@ -50,7 +50,7 @@ internal sealed class ObjectHostServices
     public int PayloadBytesMax => Proposer.RequestBytesMax - 384;
 
     /// <summary>The bytes left until the store reaches its quota.</summary>
-    public long FreeBytes => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - GetStoreBytesUsed();
+    public long BytesUntilQuota => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - GetStoreBytesUsed();
 
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction) =>
         Proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), default);

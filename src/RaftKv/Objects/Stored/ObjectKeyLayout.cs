@@ -111,7 +111,7 @@ internal sealed class ObjectKeyLayout
     public KeyRange ChunksBefore(long revision) => KeyRange.Between(_chunkPrefix, $"{_chunkPrefix}{revision:x12}");
 
     /// <summary>All keys that decide outcomes: the failure records from the given revision onward, the settled revision and the header.</summary>
-    public KeyRange OutcomesFrom(long revision) => KeyRange.Between(KeyRange.ToUtf8($"{_failurePrefix}{revision:x12}"), SchemaKey.Start);
+    public KeyRange OutcomeKeysFrom(long revision) => KeyRange.Between(KeyRange.ToUtf8($"{_failurePrefix}{revision:x12}"), SchemaKey.Start);
 
     private bool HasFlags(ReadOnlySpan<byte> key) => key.Length > _entryPrefix.Length + RevisionDigits + IdDigits;
 

@@ -5,14 +5,16 @@ namespace RaftKv.Objects;
 /// <summary>One write to an object's log: the commands of several callers, a migration, or a checkpoint for a snapshot.</summary>
 internal sealed class ObjectLogEntry
 {
-    /// <summary>A value of <see cref="PreviousCheckpoint"/> for a checkpoint that takes effect regardless of the previous one.</summary>
+    /// <summary>A value of <see cref="PreviousCheckpointRevision"/> for a checkpoint that takes effect regardless of the previous one.</summary>
     public const long UnconditionalCheckpointMarker = -1;
 
-    /// <summary>A value of <see cref="PreviousCheckpoint"/> for a hash request of a <see cref="ReplicaStateHashComparer"/>.</summary>
+    /// <summary>A value of <see cref="PreviousCheckpointRevision"/> for a hash request of a <see cref="ReplicaDivergenceDetector"/>.</summary>
     /// <remarks>Earlier releases ignore requests and hashes, because they ignore every checkpoint that does not follow the last one.</remarks>
     public const long HashRequestMarker = -2;
 
-    /// <summary>A value of <see cref="PreviousCheckpoint"/> that asks the preferred replica for a snapshot. Lower values are hashes.</summary>
+    /// <summary>
+    /// A value of <see cref="PreviousCheckpointRevision"/> that asks the preferred replica for a snapshot. Lower values are hashes.
+    /// </summary>
     /// <remarks>Release d5c63cea takes it for a hash that differs from its own, which at most causes a snapshot.</remarks>
     public const long SnapshotRequestMarker = -3;
 
@@ -20,12 +22,12 @@ internal sealed class ObjectLogEntry
     public required IReadOnlyList<ReadOnlyMemory<byte>> Commands { get; init; }
 
     /// <summary>The revision of the previous checkpoint, or 0. If several replicas write a checkpoint at once, only the first takes effect.</summary>
-    public long PreviousCheckpoint { get; init; }
+    public long PreviousCheckpointRevision { get; init; }
 
     /// <summary>The version that a migration brings the state to; 0 for other entries.</summary>
-    public int MigrationVersion { get; init; }
+    public int MigrationTargetVersion { get; init; }
 
-    public bool IsCheckpoint => Commands.Count == 0 && MigrationVersion == 0;
+    public bool IsCheckpoint => Commands.Count == 0 && MigrationTargetVersion == 0;
 
     /// <summary>The key and value that the entry was read from.</summary>
     public KeyValue? StoredPair { get; private init; }
@@ -34,22 +36,22 @@ internal sealed class ObjectLogEntry
     public static ObjectLogEntry Read(KeyValue pair)
     {
         FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
-        if (reader.Format == ObjectValueEnvelope.SecondFormat)
+        if (reader.FormatVersion == ObjectValueEnvelope.SecondFormat)
         {
-            ObjectLogEntry migration = new() { Commands = [], MigrationVersion = (int)reader.ReadVarint(int.MaxValue), StoredPair = pair };
-            return reader.IsFullyRead && migration.MigrationVersion > 0 ? migration : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
+            ObjectLogEntry migration = new() { Commands = [], MigrationTargetVersion = (int)reader.ReadVarint(int.MaxValue), StoredPair = pair };
+            return reader.IsFullyRead && migration.MigrationTargetVersion > 0 ? migration : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
         }
         ReadOnlyMemory<byte>[] commands = new ReadOnlyMemory<byte>[reader.ReadCount(int.MaxValue)];
         for (int i = 0; i < commands.Length; i++)
             commands[i] = reader.ReadBytes();
         long previousCheckpoint = commands.Length == 0 ? reader.ReadInt64() : 0;
         return reader.IsFullyRead
-            ? new ObjectLogEntry { Commands = commands, PreviousCheckpoint = previousCheckpoint, StoredPair = pair }
+            ? new ObjectLogEntry { Commands = commands, PreviousCheckpointRevision = previousCheckpoint, StoredPair = pair }
             : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }
 
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient) => MigrationVersion > 0
-        ? ObjectValueEnvelope.Write(key, isTransient: false, writer => writer.WriteVarint(MigrationVersion), isSecondFormat: true)
+    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient) => MigrationTargetVersion > 0
+        ? ObjectValueEnvelope.Write(key, isTransient: false, writer => writer.WriteVarint(MigrationTargetVersion), isSecondFormat: true)
         : ObjectValueEnvelope.Write(key, isTransient, WriteCommands);
 
     private void WriteCommands(FieldWriter writer)
@@ -58,6 +60,6 @@ internal sealed class ObjectLogEntry
         for (int i = 0; i < Commands.Count; i++)
             writer.WriteBytes(Commands[i].Span);
         if (Commands.Count == 0)
-            writer.WriteInt64(PreviousCheckpoint);
+            writer.WriteInt64(PreviousCheckpointRevision);
     }
 }

@@ -13,7 +13,7 @@ internal sealed class ObjectReplicaDescriptor
     public required long ReplicaId { get; init; }
 
     /// <inheritdoc cref="IVersionedState.LatestVersion"/>
-    public required int LatestVersion { get; init; }
+    public required int SupportedStateVersionMax { get; init; }
 
     /// <summary>The serialized schema. Empty if the serializer has none, or if it does not fit in a request.</summary>
     public required ReadOnlyMemory<byte> SchemaBytes { get; init; }
@@ -42,7 +42,8 @@ internal sealed class ObjectReplicaDescriptor
         (long member, _) = (reader.ReadInt64(), reader.ReadInt64());
         ObjectReplicaDescriptor declaration = new()
         {
-            MemberId = member, ReplicaId = reader.ReadInt64(), LatestVersion = (int)reader.ReadVarint(int.MaxValue), SchemaBytes = reader.ReadBytes(),
+            MemberId = member, ReplicaId = reader.ReadInt64(), SupportedStateVersionMax = (int)reader.ReadVarint(int.MaxValue),
+            SchemaBytes = reader.ReadBytes(),
             StalledAtRevision = reader.IsFullyRead
                 ? 0
                 : reader.ReadInt64(), IsPriorityRecorder = !reader.IsFullyRead && reader.ReadFlag(), StoredAtRevision = pair.ModRevision,
@@ -59,7 +60,7 @@ internal sealed class ObjectReplicaDescriptor
         writer.WriteInt64(MemberId);
         writer.WriteInt64(0);
         writer.WriteInt64(ReplicaId);
-        writer.WriteVarint(LatestVersion);
+        writer.WriteVarint(SupportedStateVersionMax);
         writer.WriteBytes(SchemaBytes.Span);
         writer.WriteInt64(StalledAtRevision);
         writer.WriteFlag(IsPriorityRecorder);

@@ -21,7 +21,7 @@ internal static class ObjectValueEnvelope
 
     public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<FieldWriter> writeBody, bool isSecondFormat = false)
     {
-        ReadOnlyMemory<byte> value = FieldWriter.Write(writer =>
+        ReadOnlyMemory<byte> value = FieldWriter.MeasureAndWrite(writer =>
         {
             writer.WriteByte(isSecondFormat ? SecondFormat : FirstFormat);
             writer.WriteFlag(isTransient);
@@ -40,7 +40,7 @@ internal static class ObjectValueEnvelope
         ReadOnlySpan<byte> value = pair.Value.Span;
         return value is [FirstFormat or SecondFormat, _, _, _, _, _, ..]
             && BinaryPrimitives.ReadUInt32LittleEndian(value[2..]) == Checksum(pair.Key.Span, value)
-            ? new FieldReader(pair.Value[HeaderBytes..]) { Format = value[0] }
+            ? new FieldReader(pair.Value[HeaderBytes..]) { FormatVersion = value[0] }
             : throw UnknownFormatError(pair.Key);
     }
 

@@ -11,7 +11,7 @@ namespace RaftKv.Objects;
 internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout keys)
 {
     // Limits one batch, because queries wait while it is applied.
-    private const long ChangeBytesMax = 256 * 1024;
+    private const long ChangeBatchBytesMax = 256 * 1024;
 
     /// <summary>The snapshot, and all entries after it.</summary>
     public ObjectChangeBatch ReadAll() => reader.Read(ReadAll);
@@ -30,7 +30,7 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
             : ReadChangesFromHistory(view, appliedRevision, entryCount)) ?? ReadAll(view);
     });
 
-    public SnapshotHeader? ReadHeader() => reader.Read(GetHeader);
+    public ObjectSnapshotHeader? ReadSnapshotHeader() => reader.Read(GetSnapshotHeader);
 
     public long ReadOutcomeWatermark() => reader.Read(GetOutcomeWatermark);
 
@@ -39,11 +39,11 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
 
     /// <summary>The entries that the snapshot does not include, with the failures among them.</summary>
     public (ObjectLogEntry[] Entries, CommandPosition[] Failures) ReadLog() =>
-        reader.Read(view => (EntriesAfter(view, GetHeader(view)?.Revision ?? 0), ReadFailures(view, keys.FailureKeys, 0)));
+        reader.Read(view => (EntriesAfter(view, GetSnapshotHeader(view)?.CheckpointRevision ?? 0), ReadFailures(view, keys.FailureKeys, 0)));
 
     /// <summary>Whether a starting replica would replay any command or migration.</summary>
     public bool HasCommandsToReplay() =>
-        reader.Read(view => EntriesAfter(view, GetHeader(view)?.Revision ?? 0)).Any(static entry => !entry.IsCheckpoint);
+        reader.Read(view => EntriesAfter(view, GetSnapshotHeader(view)?.CheckpointRevision ?? 0)).Any(static entry => !entry.IsCheckpoint);
 
     /// <summary>The schema and the declarations, with the revision at which they were read.</summary>
     public (KeyValue? Schema, KeyValue[] Declarations, long Revision) ReadDeclarations() => reader.Read(view =>
@@ -62,15 +62,15 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     /// <summary>The latest revision at which a chunk was written that is not part of the snapshot; 0 if there is no such chunk.</summary>
     public long ReadOrphanChunkRevision() => reader.Read(view =>
     {
-        KeyRange snapshotChunks = keys.ChunksOf(GetHeader(view)?.Revision ?? 0);
+        KeyRange snapshotChunks = keys.ChunksOf(GetSnapshotHeader(view)?.CheckpointRevision ?? 0);
         return ReadPairs(view, keys.ChunkKeys, new RangeOptions { KeysOnly = true }).Where(chunk => !snapshotChunks.Contains(chunk.Key.Span))
             .Select(static chunk => chunk.ModRevision).DefaultIfEmpty().Max();
     });
 
     private ObjectChangeBatch ReadAll(MvccReadTransaction view)
     {
-        SnapshotHeader? header = GetHeader(view);
-        ObjectLogEntry[] entries = EntriesAfter(view, header?.Revision ?? 0);
+        ObjectSnapshotHeader? header = GetSnapshotHeader(view);
+        ObjectLogEntry[] entries = EntriesAfter(view, header?.CheckpointRevision ?? 0);
         if ((header?.EntryCount ?? 0) + entries.Length != (ReadEntryCounter(view)?.Version ?? 0))
         {
             throw new InvalidDataException($"The replicated object '{keys.Name}' cannot be loaded, because some of its keys are missing under the "
@@ -89,11 +89,12 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     {
         ChangeBatch batch = view.ReadChanges(new ChangeQuery
         {
-            FromRevision = appliedRevision + 1, Key = keys.WatchedRange.Start, RangeEnd = keys.WatchedRange.End!.Value, BytesMax = ChangeBytesMax,
+            FromRevision = appliedRevision + 1, Key = keys.WatchedRange.Start, RangeEnd = keys.WatchedRange.End!.Value,
+            BytesMax = ChangeBatchBytesMax,
         });
         List<ObjectLogEntry> entries = [];
         List<CommandPosition> failures = [];
-        SnapshotHeader? header = null;
+        ObjectSnapshotHeader? header = null;
         bool hasDeclarationChanges = false;
         (long storedEntryCount, long? outcomeWatermark) = (entryCount, null);
         foreach (StoreChange change in batch.Changes)
@@ -113,13 +114,13 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
             else if (change.Kind == ChangeKind.Put && !change.Current.Value.IsEmpty)
             {
                 if (keys.SnapshotHeaderKey.Contains(key))
-                    header = SnapshotHeader.Read(MvccQueries.ToPair(change.Current));
+                    header = ObjectSnapshotHeader.Read(MvccQueryAdapter.ToPair(change.Current));
                 else if (keys.EntryKeys.Contains(key))
-                    entries.Add(ObjectLogEntry.Read(MvccQueries.ToPair(change.Current)));
+                    entries.Add(ObjectLogEntry.Read(MvccQueryAdapter.ToPair(change.Current)));
                 else if (keys.FailureKeys.Contains(key))
-                    failures.AddRange(CommandFailureRecord.Read(MvccQueries.ToPair(change.Current)));
+                    failures.AddRange(CommandFailureRecord.Read(MvccQueryAdapter.ToPair(change.Current)));
                 else if (keys.OutcomeWatermarkKey.Contains(key))
-                    outcomeWatermark = CommandOutcomeWatermark.Read(MvccQueries.ToPair(change.Current));
+                    outcomeWatermark = CommandOutcomeWatermark.Read(MvccQueryAdapter.ToPair(change.Current));
             }
         }
         return batch.Status == RevisionStatus.Compacted || entryCount + entries.Count != storedEntryCount
@@ -142,7 +143,7 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
             ? null
             : new ObjectChangeBatch
             {
-                Revision = view.Revision, Entries = entries, Header = GetHeader(view),
+                Revision = view.Revision, Entries = entries, Header = GetSnapshotHeader(view),
                 FailedPositions = ReadFailures(view, keys.FailureKeys, appliedRevision),
                 OutcomeWatermarkRevision = GetOutcomeWatermark(view), HasDeclarationChanges = true,
             };
@@ -162,21 +163,21 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
     private long GetOutcomeWatermark(MvccReadTransaction view) =>
         ReadPairs(view, keys.OutcomeWatermarkKey, RangeOptions.Default) is [var pair] ? CommandOutcomeWatermark.Read(pair) : 0;
 
-    private SnapshotHeader? GetHeader(MvccReadTransaction view) =>
-        ReadPairs(view, keys.SnapshotHeaderKey, RangeOptions.Default) is [var pair] ? SnapshotHeader.Read(pair) : null;
+    private ObjectSnapshotHeader? GetSnapshotHeader(MvccReadTransaction view) =>
+        ReadPairs(view, keys.SnapshotHeaderKey, RangeOptions.Default) is [var pair] ? ObjectSnapshotHeader.Read(pair) : null;
 
-    private SerializedState ReadState(MvccReadTransaction view, SnapshotHeader header)
+    private SerializedState ReadState(MvccReadTransaction view, ObjectSnapshotHeader header)
     {
         List<ReadOnlyMemory<byte>> chunks = [];
-        while (ReadPairs(view, KeyRange.Single(keys.ChunkKey(header.Revision, chunks.Count)), RangeOptions.Default) is [var pair])
+        while (ReadPairs(view, KeyRange.Single(keys.ChunkKey(header.CheckpointRevision, chunks.Count)), RangeOptions.Default) is [var pair])
             chunks.Add(ObjectValueEnvelope.OpenBodyReader(pair).ReadBytes());
         SerializedState state = header.IsCompressed ? new SerializedState(chunks).Decompress() : new SerializedState(chunks);
-        return header.Hash.Span.SequenceEqual(state.Hash.Span)
+        return header.StateHash.Span.SequenceEqual(state.Hash.Span)
             ? state
             : throw new InvalidDataException($"The replicated object '{keys.Name}' cannot be loaded, because keys of its snapshot were deleted from "
-                + $"the range {keys.ChunksOf(header.Revision)}. Restore a backup.");
+                + $"the range {keys.ChunksOf(header.CheckpointRevision)}. Restore a backup.");
     }
 
     private static KeyValue[] ReadPairs(MvccReadTransaction view, KeyRange range, RangeOptions options) =>
-        MvccQueries.ToPairs(view.Range(MvccQueries.CreateRangeQuery(range, options)).Items);
+        MvccQueryAdapter.ToPairs(view.Range(MvccQueryAdapter.CreateRangeQuery(range, options)).Items);
 }

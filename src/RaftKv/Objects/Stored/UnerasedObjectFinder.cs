@@ -24,7 +24,7 @@ internal static class UnerasedObjectFinder
             int length = firstPair.Key.Span[allObjectKeys.Start.Length..].IndexOf((byte)'/');
             if (length < 0)
             {
-                remainingRange = remainingRange.After(firstPair.Key);
+                remainingRange = remainingRange.RemainderAfter(firstPair.Key);
                 continue;
             }
             yield return Encoding.UTF8.GetString(firstPair.Key.Span.Slice(allObjectKeys.Start.Length, length));
@@ -43,7 +43,7 @@ internal static class UnerasedObjectFinder
             {
                 if (page.Any(entry => entry.ModRevision < revision && !ObjectLogEntry.Read(entry).IsCheckpoint))
                     return true;
-                remainingRange = remainingRange.After(lastPair.Key);
+                remainingRange = remainingRange.RemainderAfter(lastPair.Key);
             }
             return new StoredObjectReader(reader, keys).ReadOrphanChunkRevision() is > 0 and var orphanRevision && orphanRevision < revision;
         }

@@ -29,7 +29,7 @@ internal sealed class OutcomeStory : IDisposable
     private static readonly ObjectKeyLayout Keys = new("journal");
 
     private readonly SimulatedCluster _cluster;
-    private readonly BackupEnvironment _site;
+    private readonly SimulatedBackupEnvironment _site;
     private readonly SplittableRandom _random;
     private readonly SortedDictionary<NodeId, Member> _members = [];
     private readonly SortedDictionary<string, int> _counts;
@@ -42,11 +42,12 @@ internal sealed class OutcomeStory : IDisposable
         {
             Seed = seed,
             Members = 3,
-            Formats = SimulatedBuilds.Formats(SimulatedBuilds.LastBuild, 1, SimulatedBuilds.KeyValueFormatMax),
+            Formats = SimulatedBuildCatalog.SupportedFormatsOf(SimulatedBuildCatalog.LastBuild, 1, SimulatedBuildCatalog.KeyValueFormatMax),
             OpenMachine = (_, directory) => new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         });
         SimulatedBackupTarget target = new(_cluster.Random.Fork("target"));
-        _site = new BackupEnvironment(_cluster, target, new ExpectedStateLedger(null), new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        _site = new SimulatedBackupEnvironment(
+            _cluster, target, new ExpectedStateLedger(null), new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
         (_seed, _counts, _random) = (seed, counts, _cluster.Random.Fork("story"));
     }
 
@@ -118,7 +119,7 @@ internal sealed class OutcomeStory : IDisposable
 
     private void Run()
     {
-        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.ProcessFormats.Max));
+        _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.ProcessSupportedFormats.Max));
         foreach (SimulatedNode node in _cluster.Nodes)
             Start(node);
         for (int round = 0; round < Rounds; round++)
@@ -223,7 +224,9 @@ internal sealed class OutcomeStory : IDisposable
 
     private IEnumerable<int> FindDisputedAfterSnapshot(KeyValueStore store)
     {
-        long snapshot = Await(_cluster, store.GetAsync(Keys.SnapshotHeaderKey.Start)) is { } header ? SnapshotHeader.Read(header).Revision : 0;
+        long snapshot = Await(_cluster, store.GetAsync(Keys.SnapshotHeaderKey.Start)) is { } header
+            ? ObjectSnapshotHeader.Read(header).CheckpointRevision
+            : 0;
         return Await(_cluster, store.RangeAsync(Keys.EntryKeys)).Items.Where(entry => entry.ModRevision > snapshot)
             .SelectMany(static entry => ObjectLogEntry.Read(entry).Commands)
             .Select(static command => ((Posting)new JournalBuild(IsFixed: true).ReadCommand(command.Span)).Id)
@@ -290,7 +293,7 @@ internal sealed class OutcomeStory : IDisposable
         for (int i = 0; i < 100 && !(range?.LastRevision >= last); i++)
         {
             _cluster.Run(500_000);
-            range = check.OwnHistoryOptions is not null && check.BuildReport().Ranges is [.., var newest] ? newest : null;
+            range = check.RestoreOptionsForThisCluster is not null && check.BuildReport().Ranges is [.., var newest] ? newest : null;
         }
         Require(range?.LastRevision >= last, "The cluster saves no backup.");
         bool isWhole = _seed % SeedsPerWholeRestore == 0;
@@ -299,7 +302,7 @@ internal sealed class OutcomeStory : IDisposable
         {
             using RestoredCluster restored =
                 RestoredCluster.FromRestorePoint(
-                    "restored", check.FindRestorePoint(check.OwnHistoryOptions! with { Revision = revision }), _site, _random);
+                    "restored", check.FindRestorePoint(check.RestoreOptionsForThisCluster! with { Revision = revision }), _site, _random);
             KeyValueStore store = KeyValueStore.Over(restored.Node.Requests!, restored.Machine, new KeyValueStoreOptions());
             using ReplicatedObject<Journal> replica = new RecompiledBuild(HasDisputedSuccess(final, _calls.Count) || _random.Chance(0.5)).Open(store);
             int[] state = Await(restored.Environment.Cluster, ReadAsync(replica));

@@ -32,7 +32,7 @@ internal sealed class UpgradeWorkload : Workload
     /// <summary>How often each notable thing has happened, so that a test can tell that the runs are not trivial.</summary>
     public SortedDictionary<string, int> Counts { get; init; } = [];
 
-    protected override int FormatMax => SimulatedBuilds.KeyValueFormatMax;
+    protected override int FormatMax => SimulatedBuildCatalog.KeyValueFormatMax;
 
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, Files, wakesWatchesInline: true);

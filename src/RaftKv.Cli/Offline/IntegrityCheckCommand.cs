@@ -1,0 +1,46 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
+using RaftKv.Cli.Tools;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Cli.Offline;
+
+/// <summary><c>raftkv check</c>: reads every byte of a member's log and store.</summary>
+internal static class IntegrityCheckCommand
+{
+    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keys)
+    {
+        Option<string> directory = OfflineMemberFiles.DataDirOption();
+        Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
+        Option<string> formatOption = CommandOutputWriter.FormatOption();
+        Command command = new("check", "check the files of a stopped member for damage") { directory, walDirOption, formatOption };
+        command.SetAction(parsed =>
+        {
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
+            WalVerification? walVerification = files.OpenLog(parsed.GetValue(walDirOption)) is { } walDirectory
+                ? WalInspector.Verify(walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments))
+                : null;
+            List<string> defects = [];
+            foreach ((string name, IStorageDirectory store) in files.Stores)
+            {
+                CheckReport report = StoreInspector.Check(store, progress => output.ShowProgress(name, progress.Done, progress.Total));
+                defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
+            }
+            bool isIntact = walVerification?.IsSound != false && defects.Count == 0;
+            output.Write(parsed.GetValue(formatOption)!, new JsonObject
+            {
+                ["sound"] = isIntact,
+                ["stores checked"] = files.Stores.Count,
+                ["log checked"] = walVerification is not null,
+                ["log"] = new JsonArray([.. (walVerification?.Damage ?? []).Select(damage => JsonValue.Create(damage.ToString()))]),
+                ["store"] = new JsonArray([.. defects.Select(defect => JsonValue.Create(defect))]),
+            });
+            return isIntact ? 0 : 1;
+        });
+        return keys.AddTo(command);
+    }
+}

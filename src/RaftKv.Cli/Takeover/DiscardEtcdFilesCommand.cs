@@ -1,0 +1,117 @@
+using System.CommandLine;
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Nodes;
+using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
+using RaftKv.Cli.Tools;
+using RaftKv.Etcd;
+using RaftKv.EtcdFiles;
+using RaftKv.EtcdFiles.Log;
+
+namespace RaftKv.Cli.Takeover;
+
+/// <summary><c>raftkv discard-etcd</c>: removes etcd's files after a takeover, once a rollback is no longer wanted.</summary>
+internal static class DiscardEtcdFilesCommand
+{
+    private const string WalSegmentPattern = RollbackCopyFinder.EtcdSegmentPattern;
+
+    private const string LogNotFoundMessage =
+        "etcd's log was not found. Remove the files *.wal in its --wal-dir, so that no backup is restored next to them, and keep the folder raftkv.";
+
+    public static Command Create(CommandOutputWriter output)
+    {
+        Option<string> folder = new("--data-dir") { Description = "the directory that was taken over", Required = true };
+        Option<string?> walDirOption = new("--wal-dir") { Description = "etcd's log directory, if it is separate; the server's own log is kept" };
+        Option<bool> forceOption = new("--force")
+        {
+            Description = "remove them even if etcd has run since the takeover or a backup was restored there; that data is lost",
+        };
+        Option<string> formatOption = CommandOutputWriter.FormatOption();
+        Command command = new("discard-etcd", "remove the files of an etcd whose data was taken over")
+        {
+            folder,
+            walDirOption,
+            forceOption,
+            formatOption,
+        };
+        command.SetAction(parsed =>
+        {
+            string directory = parsed.GetValue(folder)!;
+            string? walDirectory = parsed.GetValue(walDirOption);
+            string etcdMemberPath = DataDirectoryLayout.MemberPath(directory);
+            if (!EtcdDirectory.Exists(directory))
+                throw new IOException($"{etcdMemberPath} holds no etcd files; there is nothing to remove.");
+            if (MemberIdentityFile.Read(directory) is not { } identity || !DataDirectoryLayout.IsStore(DataDirectoryLayout.StorePath(directory)))
+            {
+                throw new IOException(
+                    $"The etcd files in {etcdMemberPath} were not removed, because they are the only copy of the data. To import the data "
+                    + $"into RaftKv, start raftkv serve on {directory} first.");
+            }
+            if (!parsed.GetValue(forceOption) && EtcdFileChangeDetector.MayBeNewerThanStore(directory, walDirectory))
+            {
+                throw new IOException(
+                    $"The etcd files in {etcdMemberPath} were not removed, because they have changed since RaftKv imported them. To import the "
+                    + $"changes, start raftkv serve on {directory} first. To discard the changes, add --force.");
+            }
+            bool isLogInDataDirectory = ContainsEtcdWal(Path.Combine(etcdMemberPath, "wal"));
+            string? separateLogPath = ContainsEtcdWal(walDirectory) ? walDirectory : null;
+            if (separateLogPath is not null && !parsed.GetValue(forceOption)
+                && EtcdIds.Node(EtcdLog.Read(separateLogPath, static _ => false).NodeId).Value != identity.NodeId)
+            {
+                throw new IOException(
+                    $"{separateLogPath} holds the log of a different member than {directory}; specify this member's --wal-dir, "
+                    + "or add --force to delete that log anyway.");
+            }
+            RemoveEtcdFiles(directory);
+            if (ContainsEtcdWal(separateLogPath))
+                DeleteEtcdWalFiles(separateLogPath);
+            Report(output, parsed.GetValue(formatOption)!, etcdMemberPath, separateLogPath, isLogInDataDirectory);
+        });
+        return command;
+    }
+
+    private static bool ContainsEtcdWal([NotNullWhen(true)] string? folder) =>
+        Directory.Exists(folder) && Directory.EnumerateFiles(folder, WalSegmentPattern).Any();
+
+    private static void Report(CommandOutputWriter output, string format, string etcdMemberPath, string? separateLogPath, bool wasLogInDataDirectory)
+    {
+        JsonObject result = new() { ["removed from"] = etcdMemberPath };
+        List<string> lines = [$"Removed the files of etcd in {etcdMemberPath}"];
+        if (separateLogPath is not null)
+        {
+            result["log removed from"] = separateLogPath;
+            lines.Add($"Removed the log of etcd in {separateLogPath}");
+        }
+        else if (!wasLogInDataDirectory)
+        {
+            result["note"] = LogNotFoundMessage;
+            lines.Add(LogNotFoundMessage);
+        }
+        output.WriteJsonOrLines(format, result, lines);
+    }
+
+    // Deletes only etcd's files, because the server's own log is in a subfolder. 0.tmp and 1.tmp are etcd's preallocated segments.
+    private static void DeleteEtcdWalFiles(string folder)
+    {
+        foreach (string file in Directory.GetFiles(folder, WalSegmentPattern).Concat([Path.Combine(folder, "0.tmp"), Path.Combine(folder, "1.tmp")]))
+            RetryingFileOperations.Delete(file);
+        OwnerOnlyFiles.FlushDirectory(folder);
+    }
+
+    // Delete the database first. Without it, a starting server ignores the remaining files.
+    private static void RemoveEtcdFiles(string directory)
+    {
+        string databasePath = DataDirectoryLayout.EtcdDatabasePath(directory);
+        string databaseFolder = Path.GetDirectoryName(databasePath)!;
+        if (File.Exists(databasePath))
+        {
+            // This fails while etcd is running, because etcd locks the file.
+            File.OpenRead(databasePath).Dispose();
+            RetryingFileOperations.Delete(databasePath);
+            OwnerOnlyFiles.FlushDirectory(databaseFolder);
+        }
+        OfflineStoreCopy.DeleteFolder(databaseFolder);
+        OfflineStoreCopy.DeleteFolder(Path.Combine(DataDirectoryLayout.MemberPath(directory), "wal"));
+        EtcdOrigin.Delete(DataDirectoryLayout.StorePath(directory));
+    }
+}

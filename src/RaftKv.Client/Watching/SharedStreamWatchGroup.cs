@@ -1,0 +1,251 @@
+using System.Diagnostics.CodeAnalysis;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using RaftKv.Client.Calls;
+using RaftKv.Client.Connections;
+using RaftKv.Client.Telemetry;
+using RaftKv.Etcd.Wire;
+using RaftKv.Node.Telemetry;
+
+namespace RaftKv.Client.Watching;
+
+/// <summary>
+/// The watches that share one stream. If the stream breaks, each watch resumes at another server from the next revision that it needs. Callers hold
+/// the hub's lock.
+/// </summary>
+/// <param name="hubLock">The hub's lock.</param>
+/// <param name="balancer">The endpoints.</param>
+/// <param name="authenticator">The client's credentials.</param>
+/// <param name="metrics">The client's metrics.</param>
+/// <param name="log">The logger for resumed streams.</param>
+/// <param name="reassign">Moves a watch to a new group when the stream's token has expired.</param>
+/// <param name="closing">Canceled when the client is closed.</param>
+[SuppressMessage("Design", "CA1001", Justification = "A source of tokens without a timer holds nothing.")]
+internal sealed class SharedStreamWatchGroup(
+    Lock hubLock, EndpointBalancer balancer, ClientAuthenticator authenticator, ClientMetrics metrics, ILogger log, Action<RemoteWatch> reassign,
+    CancellationToken closing)
+{
+    private readonly HashSet<RemoteWatch> _watches = [];
+    private readonly CancellationTokenSource _stopSource = new();
+    private TaskCompletionSource _watchAdded = NewSignal();
+    private ClientWatchStream? _stream;
+    private Task? _runTask;
+
+    /// <summary>Whether the group accepts no new watches, and ends with its last watch.</summary>
+    public bool IsDraining { get; private set; }
+
+    public bool HasEnded => _runTask is { IsCompleted: true };
+
+    public void Add(RemoteWatch watch)
+    {
+        _watches.Add(watch);
+        _stream?.CreateWatch(watch);
+        _watchAdded.TrySetResult();
+        _runTask ??= Task.Run(RunAsync);
+    }
+
+    public void Remove(RemoteWatch watch)
+    {
+        _watches.Remove(watch);
+        _stream?.CancelWatch(watch);
+        EndIfDrained();
+    }
+
+    /// <summary>Resumes a watch whose consumer has caught up. If a new stream has started in the meantime, it already has the watch.</summary>
+    public void Resume(RemoteWatch watch)
+    {
+        if (watch.IdOnCurrentStream == 0 && _watches.Contains(watch))
+            _stream?.CreateWatch(watch);
+    }
+
+    /// <summary>Ends the group's watches and its stream.</summary>
+    public Task CloseAsync(Exception reason)
+    {
+        IsDraining = true;
+        EndAllWatches(reason);
+        return _runTask ?? Task.CompletedTask;
+    }
+
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private void EndIfDrained()
+    {
+        if (!IsDraining || _watches.Count > 0)
+            return;
+        // CancelAsync runs the callbacks on another thread, outside the lock.
+        _ = _stopSource.CancelAsync();
+        _watchAdded.TrySetResult();
+    }
+
+    private async Task RunAsync()
+    {
+        TraceSuppressor.Suppress();
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(closing, _stopSource.Token);
+        CancellationToken stopping = linkedSource.Token;
+        for (int failureCount = 0; !stopping.IsCancellationRequested;)
+        {
+            await WaitUntilWatchAddedAsync().ConfigureAwait(false);
+            if (_stopSource.IsCancellationRequested)
+                return;
+            EndpointConnection connection = balancer.NextConnection();
+            ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
+            try
+            {
+                await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopping).ConfigureAwait(false);
+                await RunStreamAsync(connection, headers, () =>
+                {
+                    if (failureCount > 0)
+                        ClientLog.WatchesGoOn(log, connection.Address, CountWatches());
+                    failureCount = 0;
+                }, stopping).ConfigureAwait(false);
+            }
+            catch (RpcException error) when (!stopping.IsCancellationRequested)
+            {
+                await RecoverFromStreamErrorAsync(connection, headers, error, failureCount, stopping).ConfigureAwait(false);
+            }
+            catch (Exception e) when (!stopping.IsCancellationRequested && e is IOException or HttpRequestException)
+            {
+                connection.StartBackoff(e.Message);
+            }
+            catch (Exception e) when (!stopping.IsCancellationRequested)
+            {
+                // After an unexpected error, fail the watches instead of leaving them waiting forever.
+                lock (hubLock)
+                    EndAllWatches(e);
+            }
+            catch (Exception e) when (e is RpcException or OperationCanceledException or ObjectDisposedException)
+            {
+                return;
+            }
+            failureCount++;
+            TimeSpan retryDelay = balancer.RetryDelay(failureCount);
+            await Task.Delay(retryDelay, balancer.TimeProvider, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
+        }
+    }
+
+    private int CountWatches()
+    {
+        lock (hubLock)
+            return _watches.Count;
+    }
+
+    private async Task WaitUntilWatchAddedAsync()
+    {
+        Task watchAdded;
+        lock (hubLock)
+        {
+            if (_watches.Count == 0 && !IsDraining)
+                _watchAdded = NewSignal();
+            watchAdded = _watchAdded.Task;
+        }
+        await watchAdded.ConfigureAwait(false);
+    }
+
+    // Returns when the server ends the stream. The watches then resume on a new stream.
+    private async Task RunStreamAsync(
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders headers, Action onResponse, CancellationToken stopping)
+    {
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        // This header makes a RaftKv server report progress every second, so that an idle watch does not resume from a compacted revision.
+        Metadata metadata = [.. headers.LeaderRequiredMetadata, new Metadata.Entry("raftkv-progress", "true")];
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = connection.WatchClient.Watch(
+            new CallOptions(metadata, cancellationToken: cancellation.Token));
+        metrics.RecordWatchStreamStarted(connection.Address);
+        ClientWatchStream stream = new(connection);
+        lock (hubLock)
+        {
+            foreach (RemoteWatch watch in _watches)
+            {
+                // A paused watch is created only when its consumer has caught up.
+                if (!watch.IsPaused)
+                    stream.CreateWatch(watch);
+            }
+            _stream = stream;
+        }
+        Task sendTask = SendAsync(stream, call.RequestStream, cancellation);
+        try
+        {
+            while (await call.ResponseStream.MoveNext(stopping).ConfigureAwait(false))
+            {
+                connection.ResetBackoff();
+                onResponse();
+                lock (hubLock)
+                    Handle(stream, call.ResponseStream.Current);
+            }
+        }
+        finally
+        {
+            lock (hubLock)
+            {
+                _stream = null;
+                foreach (RemoteWatch watch in _watches)
+                    watch.IdOnCurrentStream = 0;
+            }
+            stream.Close();
+            call.Dispose();
+            await sendTask.ConfigureAwait(false);
+        }
+    }
+
+    private void Handle(ClientWatchStream stream, WatchResponse response)
+    {
+        if (stream.RouteResponseToWatch(response) is not var (watch, needsToken) || !_watches.Remove(watch))
+            return;
+        if (needsToken)
+        {
+            IsDraining = true;
+            reassign(watch);
+        }
+        EndIfDrained();
+    }
+
+    private static async Task SendAsync(ClientWatchStream stream, IClientStreamWriter<WatchRequest> requests, CancellationTokenSource cancellation)
+    {
+        try
+        {
+            await foreach (WatchRequest request in stream.OutgoingRequests.ReadAllAsync().ConfigureAwait(false))
+                await requests.WriteAsync(request).ConfigureAwait(false);
+        }
+        catch (Exception)
+        {
+            // A broken connection fails writes with many exception types. Canceling the call makes the reader start a new stream in every case.
+            await cancellation.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    // Transient errors are retried indefinitely. A permanent error ends the watches with that error.
+    private async Task RecoverFromStreamErrorAsync(
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders rejectedHeaders, RpcException error, int failureCount,
+        CancellationToken stopping)
+    {
+        RetryDecision decision = RpcErrorClassifier.Classify(error);
+        if (decision.RetryMode == RetryMode.WithNewToken && authenticator.HasUser)
+        {
+            try
+            {
+                await authenticator.RenewTokenAsync(rejectedHeaders, connection, stopping).ConfigureAwait(false);
+                return;
+            }
+            catch (RpcException denied)
+            {
+                (error, decision) = (denied, RpcErrorClassifier.Classify(denied));
+            }
+        }
+        connection.StartBackoff(RetryingCallRunner.DescribeFailure(error));
+        bool isFinal = decision.Outcome != WriteOutcome.Unknown
+            && (decision.RetryMode is RetryMode.Never or RetryMode.WithNewToken
+                || (decision.RetryMode == RetryMode.OnAnotherMember && failureCount + 1 >= balancer.Count));
+        if (!isFinal)
+            return;
+        lock (hubLock)
+            EndAllWatches(RetryingCallRunner.CreateException(connection, error, decision, mayHaveHappened: false));
+    }
+
+    private void EndAllWatches(Exception reason)
+    {
+        foreach (RemoteWatch watch in _watches)
+            watch.End(reason);
+        _watches.Clear();
+        EndIfDrained();
+    }
+}

@@ -1,0 +1,27 @@
+using Microsoft.AspNetCore.Http;
+using RaftKv.Coordination;
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Jobs;
+
+namespace RaftKv.WebConsole.Endpoints;
+
+/// <summary>Hides jobs and queues that have confidential keys. A kind is <see cref="CheckNames.Job"/> or <see cref="CheckNames.Queue"/>.</summary>
+internal static class JobAndQueueAccessPolicy
+{
+    /// <summary>Whether lists and findings may name a job or queue.</summary>
+    public static bool IsVisible(string kind, string name, ConfidentialKeyRanges hiddenKeys) =>
+        !IsHidden(kind, name, hiddenKeys) && (kind == CheckNames.Job || !hiddenKeys.Contains(KeyRange.ToUtf8(QueueKeyLayout.QueueListPrefix + name)));
+
+    /// <summary>Refuses a request about a job or queue that is hidden from its user. Returns the name.</summary>
+    public static async Task<string> RequireAccessAsync(ConsoleRequestGuard guard, HttpContext context, string kind, string? name)
+    {
+        if (string.IsNullOrEmpty(name))
+            throw new BadHttpRequestException($"The request has no {kind} name.");
+        return IsHidden(kind, name, await guard.GetHiddenKeysAsync(context).ConfigureAwait(false))
+            ? throw new BadHttpRequestException($"The {kind} '{name}' has confidential keys.", StatusCodes.Status403Forbidden)
+            : name;
+    }
+
+    private static bool IsHidden(string kind, string name, ConfidentialKeyRanges hiddenKeys) =>
+        hiddenKeys.Overlaps(KeyRange.Prefix($"{(kind == CheckNames.Job ? JobKeys.RootPrefix : "")}{name}/"));
+}

@@ -1,0 +1,30 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Work;
+using RaftKv.Operations;
+using RaftKv.WebConsole.Responses;
+
+namespace RaftKv.WebConsole.Endpoints;
+
+/// <summary>Changes jobs, queues and items. Each route has the name under which the tool's request appears in the audit trail.</summary>
+internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler operations, ConsoleRequestGuard guard)
+{
+    public void Map(RouteGroupBuilder console)
+    {
+        foreach (string operation in JobAndQueueAdminHandler.WriteOperations)
+            console.MapPost($"api/{operation}", guard.WrapWriteHandler(context => RunControlOperationAsync(context, operation)));
+    }
+
+    private async Task RunControlOperationAsync(HttpContext context, string operation)
+    {
+        JobQueueActionRequest actionRequest = await ConsoleRequestGuard.ReadBodyAsync(
+            context, ConsoleJsonContext.Default.JobQueueActionRequest).ConfigureAwait(false);
+        string kind = operation.StartsWith(CheckNames.Job, StringComparison.Ordinal) ? CheckNames.Job : CheckNames.Queue;
+        string name = await JobAndQueueAccessPolicy.RequireAccessAsync(guard, context, kind, actionRequest.Name).ConfigureAwait(false);
+        OperatorRequest request = new(operation) { Name = name, Id = actionRequest.Id, FencingToken = actionRequest.FencingToken };
+        WorkChange change = await operations.RunWriteOperationAsync(request, context.RequestAborted).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(context, change, WorkJson.Default.WorkChange).ConfigureAwait(false);
+    }
+}

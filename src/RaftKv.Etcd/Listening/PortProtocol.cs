@@ -1,9 +1,0 @@
-namespace RaftKv.Etcd.Listening;
-
-/// <summary>A client's protocol, detected from its first bytes.</summary>
-internal enum PortProtocol
-{
-    Http1,
-    Http2,
-    Tls,
-}

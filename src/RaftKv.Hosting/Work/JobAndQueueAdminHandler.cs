@@ -1,0 +1,173 @@
+using System.Text.Json;
+using RaftKv.Coordination;
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Jobs;
+using RaftKv.Operations;
+
+namespace RaftKv.Hosting.Work;
+
+/// <summary>
+/// Runs an operator's requests about jobs and queues. The console and the operator port run it on their member, and <c>raftkv</c> runs it on a client
+/// of servers, so that all three report the same.
+/// </summary>
+internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider clock)
+{
+    public const string WorkStatus = "work-status";
+    public const string JobStatus = "job-status";
+    public const string JobPause = "job-pause";
+    public const string JobResume = "job-resume";
+    public const string JobRun = "job-run";
+    public const string JobCancel = "job-cancel";
+    public const string JobRemove = "job-remove";
+    public const string QueueStatus = "queue-status";
+    public const string QueueItems = "queue-items";
+    public const string QueuePause = "queue-pause";
+    public const string QueueResume = "queue-resume";
+    public const string QueueRequeue = "queue-requeue-all";
+    public const string ItemRetry = "item-retry";
+    public const string ItemDelete = "item-delete";
+
+    private const int ListedQueuesMax = 1000;
+    private const int ConcurrentReadsMax = 16;
+    private const int PreviewBytesMax = 1024;
+
+    private readonly JobAdministrator _jobAdministrator = new(store, clock);
+
+    /// <summary>The operations that write.</summary>
+    public static IReadOnlyList<string> WriteOperations { get; } =
+        [JobPause, JobResume, JobRun, JobCancel, JobRemove, QueuePause, QueueResume, QueueRequeue, ItemRetry, ItemDelete];
+
+    /// <summary>Like <see cref="RunAsync"/>, but returns JSON.</summary>
+    public async Task<string> RunAndSerializeAsync(OperatorRequest request, CancellationToken cancellationToken) =>
+        JsonSerializer.Serialize(await RunAsync(request, cancellationToken).ConfigureAwait(false), WorkJson.Default.WorkResponse);
+
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.InvalidTarget"/>, the job or item does not exist, or its state does not allow the operation.
+    /// </exception>
+    public async Task<WorkResponse> RunAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
+    {
+        WorkStatus => new() { Findings = await FindStuckWorkAsync(cancellationToken).ConfigureAwait(false) },
+        JobStatus => new() { Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false) },
+        QueueStatus when request.Name is not null =>
+            new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
+        QueueStatus => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
+        QueueItems => new() { Items = await ListItemsAsync(request, cancellationToken).ConfigureAwait(false) },
+        _ => new() { Change = await RunWriteOperationAsync(request, cancellationToken).ConfigureAwait(false) },
+    };
+
+    /// <summary>Finds the stuck work of all jobs and registered queues. Reading a queue needs a quorum.</summary>
+    public async Task<IReadOnlyList<Finding>> FindStuckWorkAsync(CancellationToken cancellationToken) =>
+    [
+        .. StuckJobAndQueueDetector.GetFindings(await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false)),
+        .. StuckJobAndQueueDetector.GetFindings(await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false)),
+    ];
+
+    public async Task<QueueList> ListQueuesAsync(int limit, Func<string, bool> isVisible, CancellationToken cancellationToken)
+    {
+        RangeOptions firstPageOptions = new() { Serializable = true, KeysOnly = true, Limit = limit };
+        RangeResult rangeResult = await store.RangeAsync(
+            KeyRange.Prefix(QueueKeyLayout.QueueListPrefix), firstPageOptions, cancellationToken).ConfigureAwait(false);
+        IEnumerable<string> names = rangeResult.Items.Select(static pair => pair.KeyText[QueueKeyLayout.QueueListPrefix.Length..]);
+        List<QueueSummary> queues = [];
+        foreach (string[] batch in names.Where(name => name.Length > 0 && isVisible(name)).Chunk(ConcurrentReadsMax))
+            queues.AddRange(await Task.WhenAll(batch.Select(name => QueueSummary.ReadAsync(store, name, cancellationToken))).ConfigureAwait(false));
+        return new QueueList(queues, rangeResult.More);
+    }
+
+    public async Task<QueueItemListing> ListItemsAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        QueueItemState state = request.State switch
+        {
+            "running" => QueueItemState.Running,
+            "delayed" => QueueItemState.Delayed,
+            "dead" => QueueItemState.Dead,
+            _ => throw InvalidTargetError("The state must be running, delayed or dead."),
+        };
+        if (request.After is { } afterId && !QueueItemIdCodec.IsValid(afterId))
+            throw InvalidTargetError($"'{afterId}' is not the ID of an item. Use the value that the previous page returned.");
+        QueueItemPage page =
+            await store.Queues.ListItemsAsync(RequireName(request), state, request.After, request.Limit, cancellationToken).ConfigureAwait(false);
+        return new QueueItemListing([.. page.Items.Select(ToListedItem)], page.Next);
+    }
+
+    /// <summary>Runs one of <see cref="WriteOperations"/>.</summary>
+    public Task<WorkChange> RunWriteOperationAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
+    {
+        JobPause => ToChangeAsync(_jobAdministrator.PauseAsync(RequireName(request), cancellationToken)),
+        JobResume => ToChangeAsync(_jobAdministrator.ResumeAsync(RequireName(request), cancellationToken)),
+        JobRun => ToChangeAsync(_jobAdministrator.RunNowAsync(RequireName(request), cancellationToken)),
+        JobCancel => ToChangeAsync(_jobAdministrator.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
+        JobRemove => ToChangeAsync(_jobAdministrator.RemoveAsync(RequireName(request), cancellationToken)),
+        QueuePause or QueueResume or QueueRequeue => ChangeQueueAsync(request.Operation, RequireName(request), cancellationToken),
+        ItemRetry => RetryItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        ItemDelete => DeleteItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        _ => throw new RaftKvException($"The member runs an older release, which lacks the operation {request.Operation}.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.FormatNotSpoken,
+        },
+    };
+
+    private async Task<WorkChange> ChangeQueueAsync(string operation, string name, CancellationToken cancellationToken)
+    {
+        // Every name is a valid queue. Without this check, a pause with a misspelled name would succeed while the real queue keeps running.
+        if (await store.GetAsync(QueueKeyLayout.QueueListPrefix + name, null, cancellationToken).ConfigureAwait(false) is null
+            && await QueueSummary.ReadAsync(store, name, cancellationToken).ConfigureAwait(false)
+                is { Depth: 0, DeadLetters: 0, Consumers: 0, IsPaused: false })
+            throw InvalidTargetError($"The queue '{name}' is not registered, and has neither items nor consumers. Check its name.");
+        switch (operation)
+        {
+            case QueuePause:
+                bool isPauseSupported = await store.Queues.PauseAsync(name, cancellationToken).ConfigureAwait(false);
+                return new WorkChange(
+                    $"The queue '{name}' is paused. Running handlers continue.", isPauseSupported
+                        ? null
+                        : StuckJobAndQueueDetector.PauseIgnoredWarning);
+            case QueueResume:
+                await store.Queues.ResumeAsync(name, cancellationToken).ConfigureAwait(false);
+                return new WorkChange($"The queue '{name}' is resumed.");
+            default:
+                return await RequeueAllAsync(name, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<WorkChange> RequeueAllAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            long count = await store.Queues.RequeueDeadLettersAsync(name, cancellationToken).ConfigureAwait(false);
+            return new WorkChange($"Requeued {FindingFormatter.FormatCount(count, "dead letter")}.");
+        }
+        catch (RaftKvException failure)
+        {
+            // The failure's outcome is that of one write among many.
+            string message = $"Not all dead letters were requeued. Repeat the request for the rest. {failure.Message}";
+            throw new RaftKvException(message, WriteOutcome.Unknown, null, failure) { Error = failure.Error };
+        }
+    }
+
+    private async Task<WorkChange> RetryItemAsync(string name, string id, CancellationToken cancellationToken) =>
+        await store.Queues.RetryNowAsync(name, id, cancellationToken).ConfigureAwait(false)
+            ? new WorkChange("The item is ready for its next attempt.")
+            : throw InvalidTargetError($"The queue '{name}' has no running, delayed or dead item '{id}'. List the items again.");
+
+    private async Task<WorkChange> DeleteItemAsync(string name, string id, CancellationToken cancellationToken) =>
+        await store.Queues.CancelAsync(name, id, cancellationToken).ConfigureAwait(false)
+            ? new WorkChange("The item was deleted.")
+            : throw InvalidTargetError($"The queue '{name}' has no item '{id}'. List the items again.");
+
+    private static async Task<WorkChange> ToChangeAsync(Task<JobOperationResult> resultTask)
+    {
+        JobOperationResult change = await resultTask.ConfigureAwait(false);
+        return change.Outcome == JobOperationOutcome.Done ? new WorkChange(change.Message, change.Warning) : throw InvalidTargetError(change.Message);
+    }
+
+    private static ListedItem ToListedItem(QueueItemInfo item) => new(
+        item.Id, item.Value[..Utf8Truncation.TruncatedLength(item.Value.Span, PreviewBytesMax)], item.Value.Length, item.Attempts, item.Reason,
+        item.Replica,
+        item.Since, item.DueTime, item.IsOverdue);
+
+    private static string RequireName(OperatorRequest request) =>
+        string.IsNullOrEmpty(request.Name) ? throw InvalidTargetError("The name of the job or queue is empty.") : request.Name;
+
+    private static RaftKvException InvalidTargetError(string reason) => new(reason, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget };
+}

@@ -1,0 +1,100 @@
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Jobs;
+using static RaftKv.Diagnostics.FindingFormatter;
+
+namespace RaftKv.Hosting.Work;
+
+/// <summary>Finds stuck jobs and queues. All findings are warnings, because the store keeps serving and no work is lost.</summary>
+internal static class StuckJobAndQueueDetector
+{
+    public const string PauseIgnoredWarning = "A consumer runs RaftKv 0.3 or earlier, and ignores the pause. Upgrade or stop that replica.";
+
+    public static IEnumerable<Finding> GetFindings(JobList list) => list.Jobs
+        .SelectMany(static job => FindProblems(job).Select(problem => ToFinding(CheckNames.Job, job.Name, problem)))
+        .Concat(TruncationWarning(CheckNames.Job, list.HasMore, list.Jobs.Count));
+
+    public static IEnumerable<Finding> GetFindings(QueueList list) => list.Queues
+        .SelectMany(static queue => FindProblems(queue).Select(problem => ToFinding(CheckNames.Queue, queue.Name, problem)))
+        .Concat(TruncationWarning(CheckNames.Queue, list.HasMore, list.Queues.Count));
+
+    private static IEnumerable<(string Text, string NextStep)> FindProblems(JobStatus job)
+    {
+        if (job.Problem is not null)
+            yield return ($"cannot be read. {job.Problem}", "Follow the message. If no replica needs the job, run `raftkv jobs remove NAME`.");
+        else if (job.Replicas == 0)
+        {
+            yield return ("is not registered by any running replica.",
+                "Start a replica that has the job, without `SuspendBackgroundWork`. If the job is obsolete, run `raftkv jobs remove NAME`.");
+        }
+        else if (job.IsHung)
+        {
+            string age = job.Run?.Age is { } time ? FormatDuration(time) : "too long";
+            yield return ($"may be hung: it has been running for {age}{(job.Run?.Replica is { } replica ? $" on {replica}" : "")}.",
+                "Run `raftkv jobs cancel NAME` to start the run again. Set the job's `Timeout` to do that automatically.");
+        }
+        else if (job.IsPaused)
+        {
+            yield return (job.OldReplicas > 0 ? "is paused, but replicas with RaftKv 0.3 ignore the pause." : "is paused.",
+                "When it may run again, run `raftkv jobs resume NAME`.");
+        }
+        else if (job.Failures > 0)
+        {
+            yield return ($"is failing: {FormatCount(job.Failures, "attempt")} failed. Last error: {job.LastFailure?.Error}",
+                "Fix the cause. The run is retried automatically, or immediately with `raftkv jobs run NAME`.");
+        }
+        else if (job is { IsOverdue: true, Run: not null })
+        {
+            yield return ($"is overdue: its run for {job.NextRun:u} waits for an earlier run.",
+                "If that run is stuck, run `raftkv jobs cancel NAME`. Otherwise wait, and consider running the job less often.");
+        }
+        else if (job.IsOverdue)
+        {
+            yield return ($"is overdue: its run for {job.NextRun:u} is late.",
+                "Check the clocks and the logs of the replicas that have the job. `raftkv jobs run NAME` requests a run now.");
+        }
+    }
+
+    private static IEnumerable<(string Text, string NextStep)> FindProblems(QueueSummary queue)
+    {
+        if (queue.Hung > 0)
+        {
+            yield return ($"has {FormatCount(queue.Hung, "handler")} that may be hung.",
+                "Find the items with `raftkv queues running NAME`, and restart each with `raftkv queues retry NAME ID`. "
+                + "Set the handler's `Timeout` to do that automatically.");
+        }
+        if (queue.Failing > 0)
+        {
+            yield return ($"has {FormatCount(queue.Failing, "item that keeps", "items that keep")} failing.",
+                "Read the reasons with `raftkv queues delayed NAME`, and fix the cause or delete the items. `AttemptsMax` limits the retries.");
+        }
+        if (queue.DeadLetters > 0)
+        {
+            yield return ($"has {FormatCount(queue.DeadLetters, "dead letter")}.",
+                "Read the reasons with `raftkv queues dead NAME`, and fix the cause. Then run `raftkv queues requeue NAME`, or delete the items.");
+        }
+        if (queue is { IsPaused: true } and ({ Ready: > 0 } or { HasOlderConsumers: true }))
+        {
+            yield return ($"is paused, with {FormatCount(queue.Ready, "item")} waiting.{(queue.HasOlderConsumers ? $" {PauseIgnoredWarning}" : "")}",
+                "When its items may be handled again, run `raftkv queues resume NAME`.");
+        }
+        else if (queue.IsUnconsumed)
+        {
+            string age = queue.OldestSeconds is { } seconds ? $" The oldest has waited for {FormatDuration(TimeSpan.FromSeconds(seconds))}." : "";
+            yield return ($"has {FormatCount(queue.Ready, "item")} waiting, and no consumer.{age}",
+                "Start a replica that has a handler for the queue, without `SuspendBackgroundWork`.");
+        }
+    }
+
+    // Names and errors come from the store. A line break in them could imitate another finding, and operators paste the commands into a shell.
+    private static Finding ToFinding(string check, string name, (string Text, string NextStep) problem)
+    {
+        bool isShellSafe = name is [not '-', ..] && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':');
+        string step = isShellSafe ? problem.NextStep.Replace("NAME", name, StringComparison.Ordinal) : problem.NextStep;
+        return new Finding(check, IsCritical: false, [], $"The {check} '{name}' {problem.Text}".ReplaceLineEndings(" "), step) { Subject = name };
+    }
+
+    private static Finding[] TruncationWarning(string check, bool hasMore, int count) => hasMore
+        ? [new(check, IsCritical: false, [], $"Only the first {FormatCount(count, check)} were examined.",
+            "Monitor the others with their health checks.")]
+        : [];
+}

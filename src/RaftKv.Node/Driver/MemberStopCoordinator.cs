@@ -1,0 +1,154 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>Stops a member, either immediately or gracefully, and rejects later inputs with the reason.</summary>
+internal sealed class MemberStopCoordinator(DriverContext context, DriverComponents components)
+{
+    private readonly PendingNodeRequests _requests = components.Requests;
+    private readonly DriverState _state = context.State;
+    private readonly Queue<ApplicationDrainedInput> _closeWaiters = new();
+    private long? _gracefulStopDeadlineTick;
+    private long? _drainStartTick;
+    private long _gracePeriodEndTick;
+
+    /// <summary>Why the member stopped, or null while it runs.</summary>
+    public RaftKvException? Reason { get; private set; }
+
+    /// <summary>Whether a stop was requested.</summary>
+    public bool IsStopRequested => _gracefulStopDeadlineTick is not null;
+
+    /// <summary>Whether the application has begun to shut down.</summary>
+    public bool IsDraining => _drainStartTick is not null;
+
+    /// <summary>
+    /// Whether a draining member has handed over its leadership and voter role as far as possible, so that no other member needs to connect to it any
+    /// more.
+    /// </summary>
+    public bool HasHandedOverRoles => _drainStartTick is { } drainStartTick
+        && (_state.CurrentTick >= _gracePeriodEndTick || components.ActiveRepair is not null
+        || (!AwaitsReplacementVoter
+            && (components.Autopilot.IsHandOverDone || _requests.CatchUpTracker.IsLeaderlessBeyondElection
+                || _state.CurrentTick - drainStartTick >= context.Options.StopTicks)));
+
+    /// <inheritdoc cref="ApplicationDrainStartedInput"/>
+    public void OnDrainStarted(long graceTicks)
+    {
+        if (IsDraining)
+            return;
+        (_drainStartTick, _gracePeriodEndTick) = (_state.CurrentTick, _state.CurrentTick + graceTicks);
+        components.ShutdownCoordinator.OnDrainStarted(graceTicks);
+        if (components.ActiveRepair is null)
+            components.Autopilot.OnDraining();
+    }
+
+    /// <inheritdoc cref="ApplicationDrainedInput"/>
+    public void OnDrained(ApplicationDrainedInput closeWaiter)
+    {
+        _closeWaiters.Enqueue(closeWaiter);
+        components.ShutdownCoordinator.OnApplicationDrained();
+    }
+
+    /// <summary>Advances a joint shutdown. A member that is being repaired is not part of the quorum, so it does not wait for others.</summary>
+    public void AdvanceClusterShutdown()
+    {
+        if (components.ActiveRepair is null)
+            components.ShutdownCoordinator.AdvanceShutdown();
+        while ((components.ActiveRepair is not null || components.ShutdownCoordinator.MayBackUpAndStop)
+            && _closeWaiters.TryDequeue(out ApplicationDrainedInput? closeWaiter))
+            closeWaiter.AllowClose();
+    }
+
+    /// <summary>Requests a stop once nothing is in flight, or after a timeout.</summary>
+    public void RequestGracefulStop()
+    {
+        _gracefulStopDeadlineTick ??= _state.CurrentTick + context.Options.StopTicks;
+        components.Autopilot.OnStopping();
+        components.ShutdownCoordinator.OnStopRequested();
+    }
+
+    /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
+    public void StopImmediately(RaftKvException reason)
+    {
+        if (Reason is not null)
+            return;
+        Reason = reason;
+        FailRequests(reason);
+        components.ActiveRepair?.Stop();
+        context.Observer.Stopped(reason);
+    }
+
+    /// <summary>Stops the member and returns true if this build does not support a configuration's format.</summary>
+    public bool StopIfFormatUnsupported(Configuration configuration)
+    {
+        if (components.Membership.FormatTracker.FindUnsupportedFormatError(configuration) is not { } refusal)
+            return false;
+        StopImmediately(refusal);
+        return true;
+    }
+
+    /// <summary>Fails all pending requests and abandons any snapshot fetch.</summary>
+    public void FailRequests(RaftKvException reason)
+    {
+        _requests.FailAll(reason);
+        components.Membership.FailPendingRequests(reason);
+        components.SnapshotCoordinator.AbandonSnapshotFetch();
+    }
+
+    /// <summary>
+    /// Advances a requested stop. Requests that no leader has accepted are rejected, because they could wait for long. The member then waits, in
+    /// order, for other members that shut down to drain, for its sent requests to complete, for a learner to replace it as a voter (with automatic
+    /// membership), and for the others to have a leader.
+    /// </summary>
+    public void AdvanceGracefulStop()
+    {
+        RaftKvException refusal = new(NodeErrorFactory.Stopping().Message, WriteOutcome.NotApplied, LeaderHint)
+        {
+            Error = RaftKvError.Stopped,
+        };
+        _requests.Proposals.RefuseUnsent(refusal);
+        _requests.Reads.RefuseUnsent(refusal);
+        AdvanceClusterShutdown();
+        if (components.ShutdownCoordinator.MustKeepRunning)
+        {
+            _gracefulStopDeadlineTick = _state.CurrentTick + context.Options.StopTicks;
+            return;
+        }
+        bool mayExit = components.Autopilot.IsExitAllowedByLeader || _requests.CatchUpTracker.IsLeaderlessBeyondElection
+            || !components.Membership.Configuration.IsMember(context.Options.Self);
+        bool isNeededForQuorum = AwaitsReplacementVoter;
+        bool canStop = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
+            && (components.ShutdownCoordinator.IsComplete || (mayExit && _requests.LeadershipTransfers.TryTransferBeforeStop(context.Core)));
+        if (canStop || (_state.CurrentTick >= _gracefulStopDeadlineTick && (!isNeededForQuorum || _state.CurrentTick >= _gracePeriodEndTick)))
+            StopImmediately(NodeErrorFactory.Stopped());
+        else
+            _requests.MustResubmitToCore |= context.Core.HasReady;
+    }
+
+    /// <summary>Rejects an input that has a waiting caller.</summary>
+    public void Refuse(NodeInput input, RaftKvException reason)
+    {
+        (input as StateOpenedInput)?.Refuse();
+        if (input is RequestInput request)
+        {
+            request.Fail(new RaftKvException(reason.Message, WriteOutcome.NotApplied, LeaderHint, reason.InnerException)
+            {
+                Error = reason.Error,
+            });
+        }
+    }
+
+    // Whether the quorum depends on this voter until a learner replaces it. No learner can do that if all members are shutting down.
+    private bool AwaitsReplacementVoter => components.Autopilot.IsNeededForQuorum && !components.ShutdownCoordinator.AreAllPeersStopping;
+
+    // The leader hint for rejected requests: the current leader, or the transfer target if this member leads.
+    private NodeId? LeaderHint
+    {
+        get
+        {
+            NodeId leader = _state.Leader == context.Options.Self ? _requests.LeadershipTransfers.CurrentAttemptTarget : _state.Leader;
+            return leader == NodeId.None ? null : leader;
+        }
+    }
+}

@@ -1,0 +1,144 @@
+using RaftKv.Diagnostics;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Keeps an initial member with an empty log from bootstrapping the group a second time. The member cannot tell a first start from a lost disk, so it
+/// queries the others. While any of them has the group's data, this member does not help to elect a member with an empty log.
+/// </summary>
+/// <remarks>
+/// A member's report that it has data stays valid while it is down, because it may have been stopped for a recovery from its data. Only its own
+/// report of an empty log cancels that. Unreachable members are not waited for, so a quorum is enough to bootstrap. Tests: SecondBootstrapTests,
+/// SlowSurvivorTests.
+/// </remarks>
+internal sealed class DuplicateBootstrapGuard
+{
+    // How many election timeouts to wait for a member that has not responded and is not known to be unreachable.
+    private const int ResponseWaitElectionTimeouts = 3;
+
+    // The longer wait for a member that accepts connections, which may be paused, overloaded or still opening its log. The wait is bounded because a
+    // proxy may accept connections for a member that has never started.
+    private const int LongWaitElectionTimeouts = 60;
+
+    private static readonly LogIndex FirstEntryIndex = new(1);
+
+    private readonly DriverContext _context;
+    private readonly Configuration _initialMembers;
+    private readonly SortedSet<NodeId> _membersYetToRespond = [];
+    private readonly SortedSet<NodeId> _unreachableMembers = [];
+    private readonly SortedSet<NodeId> _membersWithEmptyLog = [];
+
+    // The members that have the group's data, each with an index that is committed there.
+    private readonly SortedDictionary<NodeId, LogIndex> _membersWithData = [];
+    private NodeId[] _blockingMembers = [];
+    private LogIndex _requiredIndex;
+    private bool _isDone;
+
+    public DuplicateBootstrapGuard(DriverContext context, RaftStatus initialStatus)
+    {
+        (_context, _initialMembers) = (context, initialStatus.Configuration);
+        _isDone = initialStatus.Last.Index != LogIndex.Zero || !_initialMembers.IsVoter(initialStatus.Self);
+        if (_isDone)
+            return;
+        _membersYetToRespond.UnionWith(_initialMembers.Members().Where(member => member != initialStatus.Self));
+        UpdateRequiredIndex();
+    }
+
+    /// <summary>Why this member does not bootstrap, and the remedy. Null if nothing prevents it.</summary>
+    public string? BlockedReason { get; private set; }
+
+    /// <summary>Handles another node's membership notice.</summary>
+    public void OnAnnouncement(NodeId from, MemberNotice announcement)
+    {
+        if (_isDone)
+            return;
+        _membersYetToRespond.Remove(from);
+        if (announcement.Index == LogIndex.Zero && _initialMembers.IsVoter(from))
+            _membersWithEmptyLog.Add(from);
+        else
+            _membersWithEmptyLog.Remove(from);
+        // A recorded incarnation also proves that the sender has data, because incarnations are recorded only after an entry has been committed.
+        if (announcement.Index == LogIndex.Zero)
+            _membersWithData.Remove(from);
+        else if (announcement.IsCommitted || !announcement.Configuration.Incarnations.IsEmpty)
+            MarkHasData(from, announcement.IsCommitted ? announcement.Index : FirstEntryIndex);
+        UpdateRequiredIndex();
+    }
+
+    /// <summary>Records that a member is unreachable.</summary>
+    public void MarkUnreachable(NodeId member)
+    {
+        if (_membersYetToRespond.Contains(member))
+            _unreachableMembers.Add(member);
+    }
+
+    public void Tick()
+    {
+        if (_isDone)
+            return;
+        (RaftCore core, NodeDriverOptions options) = (_context.Core, _context.Options);
+        bool isAdmitted = options.Incarnation != 0 && core.ConfigurationAt(core.Commit).IncarnationOf(options.Self) == options.Incarnation;
+        _isDone = isAdmitted || (core.Commit > LogIndex.Zero && core.Commit >= _requiredIndex);
+        if (_isDone)
+        {
+            _membersWithData.Clear();
+            _membersYetToRespond.Clear();
+        }
+        UpdateRequiredIndex();
+
+        // Keep announcing the empty log, so that members that start later learn that this member has no data.
+        bool shouldAnnounce = _blockingMembers.Length > 0 || (_membersWithData.Count > 0 && _context.State.CurrentTick % options.ElectionTicks == 0);
+        if (!shouldAnnounce || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
+            return;
+        MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialMembers);
+        foreach (NodeId member in _initialMembers.Members().Where(member => member != options.Self))
+            _context.Transport.SendMembers(member, emptyLogAnnouncement);
+    }
+
+    private bool HasWaited(int electionTimeouts) => _context.State.CurrentTick >= electionTimeouts * _context.Options.ElectionTicks;
+
+    private bool IsStillWaitingFor(NodeId member) => !HasWaited(
+        _context.Options.IsAwaitingHasDataReport?.Invoke(member) == true
+            ? LongWaitElectionTimeouts
+            : _unreachableMembers.Contains(member) ? 0 : ResponseWaitElectionTimeouts);
+
+    private void MarkHasData(NodeId member, LogIndex commitIndex) =>
+        _membersWithData[member] = LogIndex.Max(_membersWithData.GetValueOrDefault(member), commitIndex);
+
+    private void UpdateRequiredIndex()
+    {
+        // Check who is awaited before collecting who has data. A handshake updates the two in the opposite order, so no member is missed.
+        _blockingMembers = [.. _membersYetToRespond.Where(IsStillWaitingFor)];
+        foreach (NodeId memberWithData in _isDone ? [] : _context.Options.TakeMembersWithData?.Invoke() ?? [])
+            MarkHasData(memberWithData, FirstEntryIndex);
+        LogIndex requiredIndex = _membersWithData.Count > 0
+            ? _membersWithData.Values.Max()
+            : _blockingMembers.Length > 0 ? FirstEntryIndex : LogIndex.Zero;
+        if (requiredIndex != _requiredIndex)
+            _context.Core.RequireLog(_requiredIndex = requiredIndex);
+        BlockedReason = _membersWithData.Count > 0
+            ? DescribeMembersWithData()
+            : _blockingMembers.Length > 0 && HasWaited(ResponseWaitElectionTimeouts) ? DescribeAwaitedMembers() : null;
+    }
+
+    private string DescribeAwaitedMembers() =>
+        $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster yet, because one may exist at "
+        + $"{MemberListFormatter.Format(_blockingMembers)}, where connections are accepted but get no response. "
+        + $"It waits for up to {LongWaitElectionTimeouts} election timeouts.";
+
+    private string DescribeMembersWithData()
+    {
+        string memberList = MemberListFormatter.Format(_membersWithData.Keys);
+        (string verb, string survivorText) = _membersWithData.Count == 1 ? ("has", memberList) : ("have", "the one of them with the newest log");
+        string message =
+            $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster, because {memberList} "
+            + $"{verb} one. It waits for a leader of that cluster. If that cluster has removed it, add it as a new member.";
+        bool isQuorumLost = QuorumLossDiagnosis.IsLost(_initialMembers.Voters.Length, _initialMembers.Voters.Length - 1 - _membersWithEmptyLog.Count);
+        return isQuorumLost || HasWaited(LongWaitElectionTimeouts)
+            ? $"{message} If a quorum of the voters has lost its data permanently, no leader can be elected: "
+                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText)}"
+            : message;
+    }
+}

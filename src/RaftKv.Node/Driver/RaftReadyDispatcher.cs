@@ -1,0 +1,61 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
+/// </summary>
+internal sealed class RaftReadyDispatcher(
+    DriverContext context, DriverComponents components, InFlightReadyTracker? readyTracker, MemberStopCoordinator stopCoordinator)
+{
+    private readonly RaftEventDispatcher _eventDispatcher = new(context, components, stopCoordinator);
+
+    public void Dispatch(Ready ready)
+    {
+        if (StopIfFormatUnsupported(ready))
+            return;
+        // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
+        foreach (Message message in ready.SendNow.Span)
+            context.Transport.Send(message);
+        bool isSentToLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
+        if (isSentToLog)
+            context.LogSink.Persist(ready);
+        if (ready.Apply.Length > 0)
+        {
+            Invariant.Check(ready.Apply.Span[^1].Index <= context.Core.Commit);
+            components.SnapshotCoordinator.OnApplying(ready.Apply.Span);
+            context.ApplySink.Apply(ready.Apply);
+        }
+        foreach (LogRange range in ready.ReadLog.Span)
+            context.LogSink.Read(range);
+        foreach (ProposalResult result in ready.Proposals.Span)
+            components.Requests.Proposals.OnResponse(result, context.Core);
+        foreach (ReadResult result in ready.Reads.Span)
+        {
+            components.Requests.Reads.OnReadResult(result, context.State.AppliedIndex);
+            components.Requests.CatchUpTracker.OnReadResult(result);
+        }
+        foreach (RaftEvent raftEvent in ready.Events.Span)
+            _eventDispatcher.Dispatch(raftEvent);
+        foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
+            components.SnapshotCoordinator.HandleFetchRequest(snapshotRequest);
+        readyTracker?.Add(ready, isSentToLog);
+    }
+
+    // Checked before anything is written, so that this build never acknowledges an entry in a format that it does not support.
+    private bool StopIfFormatUnsupported(Ready ready)
+    {
+        foreach (RaftEvent raftEvent in ready.Events.Span)
+        {
+            if (raftEvent is ConfigurationChanged changed && stopCoordinator.StopIfFormatUnsupported(changed.Configuration))
+                return true;
+        }
+        foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
+        {
+            if (stopCoordinator.StopIfFormatUnsupported(snapshotRequest.Configuration))
+                return true;
+        }
+        return false;
+    }
+}

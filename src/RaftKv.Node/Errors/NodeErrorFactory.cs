@@ -1,0 +1,94 @@
+using RaftKv.Raft;
+using RaftKv.Storage;
+
+namespace RaftKv.Node;
+
+/// <summary>The errors that callers get when a node has stopped or cannot serve requests.</summary>
+internal static class NodeErrorFactory
+{
+    public static RaftKvException Stopped() =>
+        new("The node was stopped.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
+
+    public static RaftKvException Stopping() =>
+        new("The node is stopping.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
+
+    public static RaftKvException RemovedFromCluster(NodeId node) =>
+        new($"Member {node} was removed from the cluster.", WriteOutcome.NotApplied) { Error = RaftKvError.Removed };
+
+    /// <summary>
+    /// The error for a member that has lost acknowledged entries. A leader never sends a commit index beyond what a member has acknowledged, so a log
+    /// that lacks that index proves the loss. A wiped disk would have a new incarnation instead.
+    /// </summary>
+    public static RaftKvException LostAcknowledgedEntries(NodeId node) => new(
+        $"The disk of member {node} holds less data than the member acknowledged: it was replaced by an older copy, or it lost writes that it had "
+        + "flushed. Restart the member. It will not vote until the group readmits it.",
+        WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
+
+    /// <summary>This build can neither read nor write the group's log format.</summary>
+    public static RaftKvException FormatNotSupported(NodeId node, LogFormat format, LogFormatRange supported)
+    {
+        string remedy = format.IsAtLeast(supported.Min)
+            ? $"Install a build that supports {format} and restart the member"
+            : $"On all members, first install an earlier build that supports both {format} and a newer format. Install this build once the newer "
+                + "format is active";
+        return new RaftKvException(
+            $"The group writes log format {format}, but this build of member {node} supports {supported}. {remedy}. The data directory needs "
+            + "no change.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
+    }
+
+    /// <summary>No other member has the missing entries, or too many members were damaged at once.</summary>
+    public static RaftKvException IrreparableLog(string lossDescription) => new(
+        $"The log is damaged and lacks {lossDescription}. No other member can repair it, or too few members are intact. Nothing was deleted. "
+        + "Put back an intact copy of the file, start the intact members, or restore the cluster from a backup.",
+        WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
+
+    public static RaftKvException RejectedByWitness() => new(WitnessErrorText.Message, WriteOutcome.NotApplied) { Error = RaftKvError.Witness };
+
+    public static RaftKvException RepairingLog() => new(
+        "The member's log is damaged and is being repaired from the other members. Send requests to another member meanwhile.",
+        WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
+
+    public static RaftKvException RebuildingState() => new(
+        "The member's state is damaged or has diverged, and is being rebuilt from another member. Send requests to another member meanwhile.",
+        WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
+
+    /// <summary>The error for a state that keeps diverging. The member stops, because endless rebuilds would hide the cause.</summary>
+    /// <param name="node">The member.</param>
+    /// <param name="position">The entry at which the states were compared.</param>
+    /// <param name="slice">A description of the slice.</param>
+    /// <param name="isUnreadable">Whether the state could not be read.</param>
+    /// <param name="rebuildCount">The number of rebuilds so far.</param>
+    public static RaftKvException StateKeepsDiverging(NodeId node, LogPosition position, string slice, bool isUnreadable, int rebuildCount) => new(
+        $"The state of member {node} differs from that of the majority as of entry {position}, in the slice that begins {slice}. The state was "
+        + $"rebuilt {rebuildCount} times since it was last verified completely. Either the state machine is not deterministic, or the CPU, "
+        + "memory or disk of this member is faulty. Check the state machine and the hardware, and restart the member. The restart rebuilds the state "
+        + "again.",
+        WriteOutcome.NotApplied) { Error = isUnreadable ? RaftKvError.Storage : RaftKvError.Faulted };
+
+    public static RaftKvException StateRepeatedlyDamaged(NodeId node, StorageCorruptException damage, int rebuildCount) => new(
+        $"The state of member {node} is damaged ({damage.Message}), and was rebuilt {rebuildCount} times since it was last verified completely. "
+        + "Check the disk and the memory, and restart the member. The restart rebuilds the state again.",
+        WriteOutcome.NotApplied, null, damage) { Error = RaftKvError.Storage };
+
+    /// <summary>A state machine without snapshots cannot be rebuilt.</summary>
+    public static RaftKvException RebuildNeedsSnapshotSupport(NodeId node) => new(
+        $"The state of member {node} differs from that of the majority, and its state machine does not support snapshots. Restart the "
+        + "member with an empty state machine if the log is complete. Otherwise, remove the member and add it again.",
+        WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
+
+    public static RaftKvException NoRebuildSource(NodeId node) => new(
+        $"The state of member {node} was found to differ from that of the majority, and no other member has a copy to rebuild it from. Start a "
+        + "member that stores data, or restore the cluster from a backup.",
+        WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
+
+    /// <summary>Wraps a worker's exception. A storage failure keeps its own message, which includes the file.</summary>
+    public static RaftKvException FromWorkerException(Exception exception) => exception switch
+    {
+        RaftKvException raftKvException => raftKvException,
+        StorageException storageException => new RaftKvException(
+            $"The node faulted because its storage failed: {storageException.Message}", WriteOutcome.NotApplied, null, storageException)
+        { Error = RaftKvError.Storage },
+        _ => new RaftKvException($"The node faulted: {exception.Message}", WriteOutcome.NotApplied, null, exception) { Error = RaftKvError.Faulted },
+    };
+}

@@ -1,0 +1,47 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using Microsoft.Extensions.Configuration;
+
+namespace RaftKv;
+
+/// <summary>One option of an options class.</summary>
+/// <param name="Property">Its public property, whose name is also its configuration key.</param>
+/// <param name="Attribute">Its range and its flag.</param>
+internal sealed record SettingDescriptor(PropertyInfo Property, SettingAttribute Attribute)
+{
+    public string Name => Property.Name;
+
+    public Type Type => Nullable.GetUnderlyingType(Property.PropertyType) ?? Property.PropertyType;
+}
+
+/// <summary>
+/// The options of an options class, taken from its properties. Configuration binding, range checks, the server's flags and the copy to the layer
+/// below all follow this table, so none of them lists the options again.
+/// </summary>
+internal static class OptionsPropertyTable<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>
+    where T : class
+{
+    public static IReadOnlyList<SettingDescriptor> Descriptors { get; } =
+    [
+        .. typeof(T).GetProperties().Where(static property => property.CanWrite && property.PropertyType != typeof(IConfigurationSection))
+            .Select(static property => new SettingDescriptor(property, property.GetCustomAttribute<SettingAttribute>() ?? new())),
+    ];
+
+    /// <summary>Returns one message for each option that is out of its range.</summary>
+    public static IEnumerable<string> FindErrors(T options, string prefix = "") =>
+        Descriptors.Select(row => row.Attribute.FindError(prefix + row.Name, row.Property.GetValue(options))).OfType<string>();
+
+    /// <summary>Copies each option to the lower layer's option with the same name and type, unless the caller has converted it.</summary>
+    public static TLower CopyMatchingOptionsTo<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>(
+        T options, TLower target, params string[] converted)
+        where TLower : class
+    {
+        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in Descriptors.Where(row => !converted.Contains(row.Name))
+            .Join(
+                OptionsPropertyTable<TLower>.Descriptors, static row => (row.Name, row.Type), static row => (row.Name, row.Type), ValueTuple.Create))
+        {
+            targetSetting.Property.SetValue(target, sourceSetting.Property.GetValue(options));
+        }
+        return target;
+    }
+}

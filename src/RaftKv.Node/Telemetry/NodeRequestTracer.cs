@@ -1,0 +1,49 @@
+using System.Diagnostics;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Telemetry;
+
+/// <summary>Traces requests under the activity source <c>RaftKv.Node</c>. It costs nothing without a listener.</summary>
+internal static class NodeRequestTracer
+{
+    public static ActivitySource Source { get; } = new(NodeMetrics.MeterName);
+
+    /// <summary>Whether there is a listener, and the request is not a background call of the library.</summary>
+    public static bool IsEnabled => Source.HasListeners() && !TraceSuppressor.IsSuppressed;
+
+    /// <summary>Runs a request inside an activity, and records any error.</summary>
+    public static async ValueTask<T> TraceAsync<T>(string name, NodeId node, GroupId group, Func<ValueTask<T>> request)
+    {
+        using Activity? activity = StartActivity(name, node, group);
+        try
+        {
+            return await request().InPlace();
+        }
+        catch (RaftKvException e)
+        {
+            RecordError(activity, e);
+            throw;
+        }
+    }
+
+    /// <summary>The overload for a request without a result.</summary>
+    public static async ValueTask TraceAsync(string name, NodeId node, GroupId group, Func<ValueTask> request)
+    {
+        using Activity? activity = StartActivity(name, node, group);
+        try
+        {
+            await request().InPlace();
+        }
+        catch (RaftKvException e)
+        {
+            RecordError(activity, e);
+            throw;
+        }
+    }
+
+    private static Activity? StartActivity(string name, NodeId node, GroupId group) =>
+        Source.StartActivity(name)?.SetTag("raftkv.node", node.Value).SetTag("raftkv.group", group.Value);
+
+    private static void RecordError(Activity? activity, RaftKvException error) =>
+        activity?.SetStatus(ActivityStatusCode.Error, error.Message).SetTag("raftkv.error", error.Error.ToString());
+}

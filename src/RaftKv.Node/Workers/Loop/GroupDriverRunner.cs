@@ -1,0 +1,226 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Limits;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Runs one group on the loop: feeds its driver, publishes its status and signals its end. Only the loop calls it.</summary>
+/// <param name="createDriver">Creates a driver from the log: at startup, and again after a repair or rebuild.</param>
+/// <param name="beginApply">See <see cref="StateMachineRunner.BeginApply"/>.</param>
+/// <param name="publisher">Publishes the group's status.</param>
+/// <param name="proposalLimiter">Bounds the proposals.</param>
+/// <param name="leaseClock">The clock for lease reads, or null if they are disabled.</param>
+/// <param name="entryMemory">Divides the memory for entries among the cores.</param>
+/// <param name="probe">Null outside a simulation.</param>
+internal sealed class GroupDriverRunner(
+    Func<NodeDriver> createDriver, Func<bool, IInlinableWorkItem?> beginApply, NodeStatusPublisher publisher, AdaptiveRequestLimiter proposalLimiter,
+    LeaderLeaseClock? leaseClock,
+    EntryMemoryLimiter entryMemory, INodeTestHooks? probe = null)
+{
+    // An idle group republishes its status this often, to refresh the state of its peers. The interval deliberately differs from the usual election
+    // timeout, because a leader resets its peers' activity flags at each timeout.
+    private const int StatusRefreshTicks = 7;
+
+    private const long MissedTicksMax = 20_000;
+
+    // A quiesced group gets its ticks in batches. They cause no work there, and visiting thousands of groups on every tick would cost more than
+    // everything else that they do.
+    private const int QuiescedTickBatchMax = 16;
+
+    private readonly StartupReplayTracker _recovery = new();
+    private readonly TaskCompletionSource _stopCompletion = new();
+    private readonly TaskCompletionSource _handOverCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private NodeDriver _driver = createDriver();
+    private ApplicationDrainStartedInput? _drainRequest;
+    private int _ticksSinceStatusPublished;
+
+    // Whether the last pump found the group quiesced, and no input has been handled since.
+    private bool _isQuiesced;
+    private int _deferredTicks;
+    private bool _mustPublishStatus;
+
+    // Whether any input other than a tick has arrived since the status was last published.
+    private bool _hadInputSinceStatusPublished;
+
+    private GroupMemoryUsage _memoryUsage;
+    private EntryLimits _limits;
+
+    /// <summary>The current driver. Only the loop may use it.</summary>
+    public NodeDriver Driver => _driver;
+
+    /// <summary>Whether an input has been handled since the last <see cref="Pump"/>.</summary>
+    public bool HasInputSinceLastPump { get; private set; }
+
+    /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
+    public bool WaitsForMemory => entryMemory.IsApplyLimitReduced(in _limits) && _driver is { IsHeldBack: true, StopReason: null };
+
+    /// <summary>Whether the group is in the loop's queue of groups that wait for memory.</summary>
+    public bool IsInMemoryWaitQueue { get; set; }
+
+    /// <summary>Why the driver stopped, or null while it runs.</summary>
+    public RaftKvException? StopReason => _driver.StopReason;
+
+    /// <summary>Completes when the driver has stopped. It rejects later inputs.</summary>
+    public Task WhenStopped => _stopCompletion.Task;
+
+    /// <summary>
+    /// Completes when a draining member has handed over its leadership and voter role as far as possible, or the driver has stopped.
+    /// </summary>
+    public Task WhenHandedOver => _handOverCompletion.Task;
+
+    /// <inheritdoc cref="StartupReplayTracker.Completion"/>
+    public Task WhenRecovered => _recovery.Completion;
+
+    public void Handle(NodeInput input)
+    {
+        if (_isQuiesced && input is TickInput && _deferredTicks < QuiescedTickBatchMax)
+        {
+            _deferredTicks++;
+            return;
+        }
+        (HasInputSinceLastPump, _isQuiesced) = (true, false);
+        _drainRequest ??= input as ApplicationDrainStartedInput;
+        for (; _deferredTicks > 0; _deferredTicks--)
+            Dispatch(TickInput.Instance);
+        Dispatch(input);
+    }
+
+    /// <summary>Dispatches the work that results from the inputs.</summary>
+    /// <returns>A quick command that the caller must apply or schedule, or null.</returns>
+    public IInlinableWorkItem? Pump()
+    {
+        HasInputSinceLastPump = false;
+        // Restart the clock before a new leader sends its first message, so that its lease never starts later than the followers' promises not to
+        // vote.
+        if (_driver.Role != Role.Leader)
+            leaseClock?.Restart();
+        try
+        {
+            ApplyMemoryLimits();
+            _driver.Pump();
+            if (_driver.IsMended)
+                RestartAfterRepair();
+        }
+        catch (Exception e)
+        {
+            StopWithError(e);
+        }
+        ReportMemoryUsage();
+        _recovery.Update(_driver);
+        bool isStopped = _driver.StopReason is not null;
+        IInlinableWorkItem? inlineWork = beginApply(
+            isStopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
+        RaftStatus lastStatus = publisher.Status.Raft;
+        bool hasChanged = publisher.Status is var publishedStatus
+            && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
+                || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
+        _isQuiesced = leaseClock is null && _driver.IsAtRest;
+        bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
+        if (_mustPublishStatus || publisher.IsStatusOutdated || hasChanged || becameQuiesced || isStopped
+            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
+        {
+            PublishStatus();
+        }
+
+        if (!_handOverCompletion.Task.IsCompleted && _driver.HasHandedOverRoles)
+            _handOverCompletion.SetResult();
+        if (isStopped)
+            _stopCompletion.TrySetResult();
+        return inlineWork;
+    }
+
+    public void PublishStatus()
+    {
+        (_mustPublishStatus, _hadInputSinceStatusPublished, _ticksSinceStatusPublished) = (false, false, 0);
+        RaftStatus status = _driver.Status;
+        publisher.Publish(new RaftNodeStatus
+        {
+            NodeId = status.Self,
+            Raft = status,
+            Applied = _driver.Applied,
+            ActiveFormat = _driver.ActiveFormat,
+            PendingProposals = _driver.PendingProposals,
+            PendingReads = _driver.PendingReads,
+            IsRepairing = _driver.IsRepairing,
+            IsRebuilding = _driver.IsRebuilding,
+            IsStateDisputed = _driver.IsStateDisputed,
+            NotReadyReason = _driver.NotReadyReason,
+            Health = _driver.Health,
+            ElectionStallReason = _driver.ElectionStallReason,
+            StopReason = _driver.StopReason,
+        });
+    }
+
+    private void Dispatch(NodeInput input)
+    {
+        if (input is TickInput)
+        {
+            RaftNodeStatus lastStatus = publisher.Status;
+            _mustPublishStatus |= (++_ticksSinceStatusPublished >= StatusRefreshTicks && MayStatusHaveChanged(lastStatus))
+                || HasStatusChangedSince(lastStatus);
+            proposalLimiter.AdjustLimits(_driver.IsBehind);
+        }
+        else
+        {
+            _hadInputSinceStatusPublished = true;
+        }
+        try
+        {
+            ApplyMemoryLimits();
+            probe?.BeforeDriverHandlesInput(input);
+            if (leaseClock is not null && _driver.Role == Role.Leader)
+                HandleWithLeaseClock(input, leaseClock);
+            else
+                _driver.Handle(input);
+        }
+        catch (Exception e)
+        {
+            StopWithError(e);
+        }
+        ReportMemoryUsage();
+    }
+
+    // Called before each input, because other groups may have taken memory since.
+    private void ApplyMemoryLimits()
+    {
+        _limits = entryMemory.LimitsFor(in _memoryUsage);
+        _driver.Limit(probe?.Intercept(in _limits) ?? _limits);
+    }
+
+    // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
+    private void ReportMemoryUsage() =>
+        entryMemory.UpdateUsage(
+            ref _memoryUsage, _driver.StopReason is null ? new GroupMemoryUsage(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
+
+    private void RestartAfterRepair()
+    {
+        _driver = createDriver();
+        _mustPublishStatus = true;
+        if (_drainRequest is not null)
+            _driver.Handle(_drainRequest);
+        _driver.Pump();
+    }
+
+    // With lease reads, the number of ticks comes from the clock and not from the timer, which misses ticks while the process is paused.
+    private void HandleWithLeaseClock(NodeInput input, LeaderLeaseClock clock)
+    {
+        // Cap the ticks. More would change nothing, because a leader steps down after an election timeout without responses.
+        long dueTicks = Math.Min(clock.TakeElapsedTicks(), MissedTicksMax);
+        for (long i = 0; i < dueTicks; i++)
+            _driver.Handle(TickInput.Instance);
+        if (input is not TickInput)
+            _driver.Handle(input);
+    }
+
+    // On a leader, time alone changes which peers count as active, until the group quiesces.
+    private bool MayStatusHaveChanged(RaftNodeStatus lastStatus) =>
+        _hadInputSinceStatusPublished || (_driver.Role == Role.Leader && !lastStatus.Raft.IsQuiesced);
+
+    private bool HasStatusChangedSince(RaftNodeStatus lastStatus) =>
+        lastStatus.Raft.Term != _driver.Term || lastStatus.Raft.Commit != _driver.Commit || lastStatus.Applied != _driver.Applied
+        || lastStatus.PendingProposals != _driver.PendingProposals || lastStatus.PendingReads != _driver.PendingReads;
+
+    // An exception here is a bug. It stops the group but not the process.
+    private void StopWithError(Exception error) => _driver.Stop(NodeErrorFactory.FromWorkerException(error));
+}

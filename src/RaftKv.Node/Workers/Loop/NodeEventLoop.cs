@@ -1,0 +1,340 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using RaftKv.Node.Driver;
+using RaftKv.Node.Limits;
+using RaftKv.Node.Threads;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// The event loop for the drivers of all groups. It passes queued inputs to the drivers, pumps them, and flushes the transport once for all. Any
+/// thread may post, and one thread at a time runs the loop.
+/// </summary>
+/// <remarks>
+/// A worker or connection that posts while the loop is idle runs it inline, which saves a thread switch in each stage of a write. Application
+/// requests, ticks, and work left after a few rounds go to the loop's own thread. That lets requests form batches, and keeps a borrowed thread only
+/// briefly.
+/// <para>Each source bounds its share of the queue: requests by the groups' limits, worker results by the work submitted, ticks to one, and messages
+/// by the host's memory budget, which makes connections wait.</para>
+/// </remarks>
+internal sealed class NodeEventLoop : IPoolWorkItem
+{
+    // The memory that a message uses in addition to its encoded size.
+    private const int MessageOverheadBytes = 256;
+
+    // Pump after at most this many inputs, so that a long queue does not delay the first results.
+    private const int InputsPerPumpMax = 1024;
+
+    // A thread that runs the loop inline returns after this many rounds, and the loop's own thread continues.
+    private const int RoundsOnCallerThreadMax = 4;
+
+    private readonly Lock _lock = new();
+    private readonly Executor _thread;
+    private readonly Scheduler _scheduler;
+    private readonly ConcurrentDictionary<GroupId, GroupDriverRunner> _groups = new();
+    private readonly List<GroupDriverRunner> _groupsWithWork = [];
+
+    // Reused for each delivery. A driver may retain messages, but never their list.
+    private readonly List<Message> _reusedMessageList = [];
+    private readonly MessagesInput _reusedMessagesInput;
+    private readonly MemoryQuota _receiveQuota;
+    private readonly EntryMemoryLimiter _entryMemoryLimiter;
+
+    // Groups that wait for other groups to free entry memory. Each is queued at most once.
+    private readonly Queue<GroupDriverRunner> _groupsWaitingForMemory = new();
+    private List<LoopInput> _queuedInputs = [];
+    private List<LoopInput> _spareInputList = [];
+    private TaskCompletionSource? _memoryFreedSignal;
+    private IInlinableWorkItem? _inlineWork;
+    private ITransport _transport = null!;
+    private LogWriteWorker _disk = null!;
+
+    // The sizes of the queued messages and of the messages being handled.
+    private long _queuedMessageBytes;
+    private long _processingMessageBytes;
+    private bool _isTickQueued;
+    private bool _isRunning = true;
+
+    /// <summary>Creates a loop. Nothing runs before <see cref="Start"/>.</summary>
+    public NodeEventLoop(Executor thread, Scheduler scheduler, MemoryQuota received, EntryMemoryLimiter entries)
+    {
+        (_thread, _scheduler, _receiveQuota, _entryMemoryLimiter) = (thread, scheduler, received, entries);
+        _reusedMessagesInput = new MessagesInput(_reusedMessageList);
+    }
+
+    /// <summary>How many inputs wait.</summary>
+    public int QueueLength
+    {
+        get
+        {
+            lock (_lock)
+                return _queuedInputs.Count;
+        }
+    }
+
+    /// <summary>Starts handling inputs, including those that were posted earlier.</summary>
+    public void Start(ITransport transport, LogWriteWorker disk)
+    {
+        (_transport, _disk) = (transport, disk);
+        _thread.Enqueue(this);
+    }
+
+    /// <summary>Starts delivering ticks and messages to a group.</summary>
+    public void AddGroup(GroupId id, GroupDriverRunner group) => _groups[id] = group;
+
+    public void RemoveGroup(GroupId id, GroupDriverRunner group) => _groups.TryRemove(KeyValuePair.Create(id, group));
+
+    /// <summary>Posts a request of the application.</summary>
+    /// <param name="group">The target group.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="isOnlyRequest">Whether no other request is in flight, so that waiting for a batch would gain nothing.</param>
+    public void Post(GroupDriverRunner group, RequestInput request, bool isOnlyRequest)
+    {
+        if (!EnqueueAndCheckIdle(new LoopInput(group, request)))
+            return;
+        if (isOnlyRequest)
+            Run(RoundsOnCallerThreadMax);
+        else
+            _thread.Enqueue(this);
+    }
+
+    /// <summary>Posts an input from a worker or a connection.</summary>
+    public void Post(GroupDriverRunner group, NodeInput input) => Post(new LoopInput(group, input));
+
+    /// <summary>Posts an input from a connection. It is dropped if the group does not run here.</summary>
+    public void Post(GroupId id, NodeInput input)
+    {
+        if (_groups.TryGetValue(id, out GroupDriverRunner? group))
+            Post(group, input);
+    }
+
+    /// <summary>Posts an input to every group.</summary>
+    public void PostToAll(NodeInput input) => Post(new LoopInput(null, input));
+
+    /// <summary>Posts a tick unless one is already queued, so that a stalled loop does not get a burst of ticks.</summary>
+    public void PostTick()
+    {
+        lock (_lock)
+        {
+            if (_isTickQueued)
+                return;
+            _isTickQueued = true;
+        }
+        if (EnqueueAndCheckIdle(new LoopInput(null, TickInput.Instance)))
+            _thread.Enqueue(this);
+    }
+
+    /// <summary>Posts messages to the groups that they name, as soon as the memory budget allows.</summary>
+    public ValueTask PostAsync(IReadOnlyList<Message> messages)
+    {
+        long bytes = 0;
+        // A foreach would allocate an enumerator for each delivery.
+        for (int i = 0; i < messages.Count; i++)
+            bytes += MessageOverheadBytes + MessageCodec.Measure(messages[i]);
+        return TryPost(messages, bytes, out Task? memoryFreed) ? ValueTask.CompletedTask : PostWhenMemoryFreedAsync(messages, bytes, memoryFreed);
+    }
+
+    void IPoolWorkItem.Run() => Run(int.MaxValue);
+
+    private async ValueTask PostWhenMemoryFreedAsync(IReadOnlyList<Message> messages, long bytes, Task memoryFreed)
+    {
+        do
+            await memoryFreed.InPlace();
+        while (!TryPost(messages, bytes, out memoryFreed!));
+    }
+
+    // A delivery larger than the whole budget is admitted when nothing else is queued.
+    private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? memoryFreed)
+    {
+        bool mustRunLoop;
+        lock (_lock)
+        {
+            long usedBytes = _queuedMessageBytes + _processingMessageBytes;
+            if (usedBytes > 0 && usedBytes + bytes > _receiveQuota.BytesMax)
+            {
+                _memoryFreedSignal ??= new TaskCompletionSource();
+                memoryFreed = _memoryFreedSignal.Task;
+                return false;
+            }
+            _queuedInputs.Add(new LoopInput(null, new MessagesInput(messages)));
+            _queuedMessageBytes += bytes;
+            _receiveQuota.ReserveIgnoringLimit(bytes);
+            mustRunLoop = !_isRunning;
+            _isRunning = true;
+        }
+        // A quick command is applied here after the loop is released, so a slow disk can delay only this connection. The log's thread must never do
+        // this, because a state machine that waits for disk space needs that thread to free some.
+        if (mustRunLoop)
+            Run(RoundsOnCallerThreadMax, appliesInline: true);
+        memoryFreed = null;
+        return true;
+    }
+
+    private void Post(LoopInput input)
+    {
+        if (EnqueueAndCheckIdle(input))
+            Run(RoundsOnCallerThreadMax);
+    }
+
+    // Returns true if the loop is idle. The caller must then run it.
+    private bool EnqueueAndCheckIdle(LoopInput input)
+    {
+        lock (_lock)
+        {
+            _queuedInputs.Add(input);
+            bool mustRunLoop = !_isRunning;
+            _isRunning = true;
+            return mustRunLoop;
+        }
+    }
+
+    // The thread may belong to the application or a transport. Application continuations must not run on it, because they could block the loop or
+    // deadlock on it.
+    private void Run(int roundsMax, bool appliesInline = false)
+    {
+        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkCurrentThread();
+        IInlinableWorkItem? inlineWork = RunRounds(roundsMax);
+        if (appliesInline)
+            inlineWork?.RunInline();
+        else
+            inlineWork?.Schedule();
+    }
+
+    // Returns the quick work of the last round, if the loop has become idle after it.
+    private IInlinableWorkItem? RunRounds(int roundsMax)
+    {
+        IInlinableWorkItem? inlineWork = null;
+        for (int round = 0; round < roundsMax; round++)
+        {
+            if (TakeInputs() is not { } inputs)
+                return inlineWork;
+            inlineWork?.Schedule();
+            Handle(inputs);
+            (inlineWork, _inlineWork) = (_inlineWork, null);
+        }
+        inlineWork?.Schedule();
+        _thread.Enqueue(this);
+        return null;
+    }
+
+    // Releases the previous inputs and takes all queued ones. If there are none, the loop becomes idle, and the next thread to post runs it.
+    private List<LoopInput>? TakeInputs()
+    {
+        TaskCompletionSource? memoryFreed = null;
+        List<LoopInput>? takenInputs = null;
+        lock (_lock)
+        {
+            if (_processingMessageBytes > 0)
+            {
+                _receiveQuota.Release(_processingMessageBytes);
+                (memoryFreed, _memoryFreedSignal) = (_memoryFreedSignal, null);
+            }
+            (_processingMessageBytes, _queuedMessageBytes) = (_queuedMessageBytes, 0);
+            _spareInputList.Clear();
+            _isRunning = _queuedInputs.Count > 0;
+            if (_isRunning)
+            {
+                (takenInputs, _spareInputList, _queuedInputs) = (_queuedInputs, _queuedInputs, _spareInputList);
+                _isTickQueued = false;
+            }
+        }
+        memoryFreed?.SetResult();
+        return takenInputs;
+    }
+
+    private void Handle(List<LoopInput> inputs)
+    {
+        for (int i = 0; i < inputs.Count; i++)
+        {
+            Handle(inputs[i]);
+            if (i % InputsPerPumpMax == InputsPerPumpMax - 1)
+                Pump();
+        }
+        Pump();
+    }
+
+    private void Handle(LoopInput input)
+    {
+        if (input.Group is { } group)
+        {
+            Dispatch(group, input.Input);
+        }
+        else if (input.Input is MessagesInput messagesInput)
+        {
+            Deliver(messagesInput.Messages);
+        }
+        else
+        {
+            foreach ((_, GroupDriverRunner runner) in _groups)
+                Dispatch(runner, input.Input);
+        }
+    }
+
+    // Consecutive messages for one group are delivered together. Messages for a group that does not run here are dropped, and their senders retry.
+    private void Deliver(IReadOnlyList<Message> messages)
+    {
+        for (int messageIndex = 0; messageIndex < messages.Count;)
+        {
+            GroupId id = messages[messageIndex].Group;
+            _reusedMessageList.Clear();
+            while (messageIndex < messages.Count && messages[messageIndex].Group == id)
+                _reusedMessageList.Add(messages[messageIndex++]);
+            if (_groups.TryGetValue(id, out GroupDriverRunner? group))
+                Dispatch(group, _reusedMessagesInput);
+        }
+    }
+
+    private void Dispatch(GroupDriverRunner group, NodeInput input)
+    {
+        bool hadWork = group.HasInputSinceLastPump;
+        group.Handle(input);
+        if (group.HasInputSinceLastPump && !hadWork)
+            _groupsWithWork.Add(group);
+    }
+
+    private void Pump()
+    {
+        foreach (GroupDriverRunner group in _groupsWithWork)
+            Pump(group);
+        _groupsWithWork.Clear();
+        for (int waitingGroupCount = _groupsWaitingForMemory.Count; waitingGroupCount > 0
+            && _entryMemoryLimiter.HasSharedCacheCapacity; waitingGroupCount--)
+        {
+            GroupDriverRunner group = _groupsWaitingForMemory.Dequeue();
+            group.IsInMemoryWaitQueue = false;
+            Pump(group);
+        }
+        Flush();
+        _disk.StartQueuedWrites();
+    }
+
+    // A group that waits for memory gets no input when other groups free some, so the loop queues that group and pumps it again.
+    private void Pump(GroupDriverRunner group)
+    {
+        if (group.Pump() is { } inlineWork)
+        {
+            _inlineWork?.Schedule();
+            _inlineWork = inlineWork;
+        }
+        if (!group.WaitsForMemory || group.IsInMemoryWaitQueue)
+            return;
+        group.IsInMemoryWaitQueue = true;
+        _groupsWaitingForMemory.Enqueue(group);
+    }
+
+    private void Flush()
+    {
+        try
+        {
+            _transport.Flush();
+        }
+        catch (Exception e)
+        {
+            // An exception here is a bug. No group can continue without the transport, but the process survives.
+            PostToAll(new FaultInput(NodeErrorFactory.FromWorkerException(e)));
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using System.Net;
+using RaftKv.Node.Threads;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Asks to join an existing cluster through one known member, until it succeeds. That member returns the leader, which adds this node as usual. The
+/// request is idempotent, so the next start recovers from a crash at any point.
+/// </summary>
+internal sealed class ClusterJoinWorker(
+    IHostedGroup group, ITransport transport, HostServices host, RaftNodeOptions options, EndPoint localAddress)
+{
+    private readonly Backoff _backoff = Backoff.ForPeerReconnects((ulong)host.Scheduler.NextRandom());
+    private readonly MembershipRequest _request = new(group.Id, MembershipChange.Add(options.NodeId, localAddress));
+    private NodeId _leader;
+    private EndPoint _contactAddress = options.JoinThrough!;
+    private string _lastLoggedRefusalReason = "";
+
+    /// <summary>Completes when this node belongs to the cluster or the token is cancelled. Never throws.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested && !group.Status.Raft.Configuration.IsMember(options.NodeId))
+        {
+            MembershipCallResult reply = await RequestJoinAsync(stopping).ConfigureAwait(true);
+            if (reply.Response?.Status == MembershipResponseStatus.Done)
+            {
+                NodeLog.JoinDone(host.Logger, options.NodeId, group.Id, _contactAddress);
+                return;
+            }
+            if (stopping.IsCancellationRequested)
+                return;
+            if (!TryFollowRedirect(reply.Response))
+            {
+                LogRefusal(reply.Response?.Reason ?? reply.Reason);
+                (_leader, _contactAddress) = (NodeId.None, options.JoinThrough!);
+                await InterruptibleDelay.WaitAsync(_backoff.NextDelay(), host.Clock, stopping).ConfigureAwait(true);
+            }
+        }
+    }
+
+    private async Task<MembershipCallResult> RequestJoinAsync(CancellationToken stopping)
+    {
+        // The leader responds within its own request timeout, which may be longer than this node's.
+        using CancellationTokenSource timeout = new(2 * options.RequestTimeout, host.Clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        return await ((TcpTransport)transport).RequestMembershipAsync(
+            _leader, _contactAddress, _request, linkedCancellation.Token).ConfigureAwait(true);
+    }
+
+    // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.
+    private bool TryFollowRedirect(MembershipResponse? response)
+    {
+        if (_leader != NodeId.None || response is not { Status: MembershipResponseStatus.NotLeader } || response.Leader == NodeId.None
+            || !MemberEndPoint.TryParse(response.LeaderAddress, out EndPoint? address))
+        {
+            return false;
+        }
+        (_leader, _contactAddress) = (response.Leader, address);
+        return true;
+    }
+
+    private void LogRefusal(string reason)
+    {
+        if (reason == _lastLoggedRefusalReason)
+            return;
+        _lastLoggedRefusalReason = reason;
+        NodeLog.JoinRefused(host.Logger, options.NodeId, group.Id, _contactAddress, reason);
+    }
+}

@@ -1,0 +1,122 @@
+using System.Net;
+using RaftKv.Node.Threads;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Routes membership changes to the leader: to the local driver if this member leads, and otherwise over the network.</summary>
+internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport transport, TimeProvider time, RaftNodeOptions options)
+{
+    /// <summary>Completes when the change is committed.</summary>
+    /// <exception cref="RaftKvException">The change failed or its outcome is unknown. The exception's outcome says which.</exception>
+    public async Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource deadline = new(options.RequestTimeout, time);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        Backoff backoff = Backoff.ForPeerReconnects((ulong)Scheduler.FromTimeProvider(time).NextRandom());
+        bool mayHaveChanged = false;
+        LogIndex previousConfigurationIndex = group.Status.Raft.ConfigurationIndex;
+        while (true)
+        {
+            RaftKvException? failure = await TryChangeAsync(change, linkedCancellation.Token).InPlace();
+            if (failure is null)
+            {
+                await WaitUntilInLocalStatusAsync(change, previousConfigurationIndex, linkedCancellation.Token).InPlace();
+                return;
+            }
+            cancellationToken.ThrowIfCancellationRequested();
+            // Changes are idempotent, so a retry is safe. It is needed because a leader that removes itself often stops before it responds.
+            mayHaveChanged |= failure.Outcome == WriteOutcome.Unknown;
+            if (mayHaveChanged && failure.Outcome != WriteOutcome.Unknown)
+                failure = CreateError(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
+            bool isTransient = failure.Error is RaftKvError.NotLeader or RaftKvError.Timeout;
+            if (!isTransient || deadline.IsCancellationRequested || transport is not TcpTransport)
+                throw failure;
+            await InterruptibleDelay.WaitAsync(backoff.NextDelay(), time, linkedCancellation.Token).InPlace();
+            cancellationToken.ThrowIfCancellationRequested();
+            if (deadline.IsCancellationRequested)
+                throw failure;
+        }
+    }
+
+    // Waits briefly for the committed change to appear in the local status, so that the caller's next query sees it. Another change may have
+    // superseded it by then.
+    private async Task WaitUntilInLocalStatusAsync(MembershipChange change, LogIndex previousConfigurationIndex, CancellationToken token)
+    {
+        using CancellationTokenSource timeout = new(options.ElectionTicks * options.TickInterval, time);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
+        try
+        {
+            await group.Publisher.WaitUntilAsync(IsVisible, linkedCancellation.Token).InPlace();
+        }
+        catch (OperationCanceledException)
+        {
+            // The change is committed regardless.
+        }
+
+        bool IsVisible(RaftNodeStatus status) => status.StopReason is not null || (change.IsLeadershipTransfer
+            ? status.Raft.Leader == change.Node
+            : change.IsInEffect(status.Raft.Configuration, options.SupportedLogFormats.Max)
+                || (status.Raft.ConfigurationIndex > previousConfigurationIndex && !status.Raft.Configuration.IsJoint));
+    }
+
+    // Returns null on success. A retry can help only if no leader was reached in time.
+    private async Task<RaftKvException?> TryChangeAsync(MembershipChange change, CancellationToken token)
+    {
+        try
+        {
+            await group.ChangeMembershipAsync(change).WaitAsync(token).InPlace();
+            return null;
+        }
+        catch (OperationCanceledException)
+        {
+            string message = change.IsLeadershipTransfer ? "Leadership was not transferred" : "The membership was not changed";
+            return CreateError(RaftKvError.Timeout, $"{message} before the deadline.", WriteOutcome.Unknown, null);
+        }
+        catch (RaftKvException e)
+        {
+            return e.Error == RaftKvError.NotLeader && e.LeaderHint is { } leader && AddressOf(leader) is { } address
+                && transport is TcpTransport tcp
+                    ? await ForwardToLeaderAsync(tcp, leader, address, change, token).InPlace()
+                    : e;
+        }
+    }
+
+    private async Task<RaftKvException?> ForwardToLeaderAsync(
+        TcpTransport tcp, NodeId leader, EndPoint address, MembershipChange change, CancellationToken token)
+    {
+        MembershipCallResult reply =
+            await tcp.RequestMembershipAsync(leader, address, new MembershipRequest(group.Id, change), token).InPlace();
+        if (reply.Response is not { } response)
+        {
+            string problem = reply.WasSent ? "received the request but did not respond" : "is the leader but is unreachable";
+            string message = $"Member {leader} {problem}: {reply.Reason}.";
+            if (change.IsLeadershipTransfer && reply.WasSent)
+                message += " A leader of an older release transfers leadership only on a direct request, or when it is restarted.";
+            return reply.WasSent
+                ? CreateError(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
+                : CreateError(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);
+        }
+        NodeId? leaderHint = response.Leader == NodeId.None ? null : response.Leader;
+        return response.Status switch
+        {
+            MembershipResponseStatus.Done => null,
+            MembershipResponseStatus.NotLeader => CreateError(RaftKvError.NotLeader, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.Refused => CreateError(RaftKvError.MembershipRefused, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.Unhealthy => CreateError(RaftKvError.UnhealthyCluster, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.LearnerNotReady => CreateError(
+                RaftKvError.LearnerNotReady, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.NotDone => CreateError(RaftKvError.Timeout, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            _ => CreateError(RaftKvError.Timeout, response.Reason, WriteOutcome.Unknown, leaderHint),
+        };
+    }
+
+    private EndPoint? AddressOf(NodeId leader) =>
+        MemberEndPoint.TryParse(group.Status.Raft.Configuration.AddressOf(leader) ?? "", out EndPoint? address)
+            ? address
+            : options.Members.GetValueOrDefault(leader);
+
+    private static RaftKvException CreateError(RaftKvError error, string message, WriteOutcome outcome, NodeId? leader) =>
+        new(message, outcome, leader) { Error = error };
+}

@@ -1,0 +1,108 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
+internal sealed class NodeDriverFactory(
+    GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore store, StateMachineRunner machine, ILogSink log, NodeStatusPublisher publisher)
+{
+    private static readonly long InflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
+
+    private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
+
+    /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
+    public bool WasMemberAtDriverCreation { get; private set; }
+
+    /// <summary>The incarnation of the last driver created.</summary>
+    public long LastDriverIncarnation { get; private set; }
+
+    /// <inheritdoc cref="NodeDriverOptions.GetErasedThroughIndex"/>
+    public required Func<LogIndex> GetErasedThroughIndex { get; init; }
+
+    /// <inheritdoc cref="NodeDriverOptions.CreateMemberRemovalCommand"/>
+    public Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }
+
+    /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
+    public NodeDriver CreateDriver()
+    {
+        GroupDamage damage = store.Repair.Examine(options.NodeId, machine.DurablePosition);
+        bool isIntact = damage.IsNone && !store.Replacement.IsDistrusted;
+        RaftRestore restoredState = isIntact
+            ? store.Restore(options.NodeId, machine.InitialPosition)
+            : store.Repair.RestoreMeanwhile(machine.InitialPosition);
+        // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
+        long sessionId = host.Scheduler.NextRandom();
+        machine.Applier.Begin(sessionId, restoredState);
+        long incarnation = LastDriverIncarnation = store.Incarnation(host.Incarnation);
+        RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
+        NodeDriverOptions driverOptions = new()
+        {
+            Self = options.NodeId,
+            Group = id,
+            Incarnation = incarnation,
+            Damage = damage,
+            IsDistrusted = store.Replacement.IsDistrusted,
+            Rebuilds = store.Replacement.Rebuilds,
+            AttestationTicks = machine.SupportsAttestation ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
+            ElectionTicks = options.ElectionTicks,
+            HeartbeatTicks = options.HeartbeatTicks,
+            ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
+            RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
+            AdmittedAt = store.AdmittedAt(options.NodeId),
+            IsRemoved = options.AutomaticVoterCount == 0 && store.Repair.IsRemoved(options.NodeId, machine.InitialPosition),
+            Voters = options.AutomaticVoterCount,
+            CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
+            Zone = options.Zone,
+            PodOrdinal = options.UsesDiscovery ? PodOrdinalParser.Parse(Environment.MachineName) : options.PodOrdinal,
+            MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
+            MembersCommitted = configuration => host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation),
+            Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
+            TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
+            IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
+            Session = sessionId,
+            RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
+            StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
+            MachineDurable = machine.DurablePosition,
+            GivesState = machine.SupportsSnapshots,
+            LogBytesKeptMax = options.LogBytesKeptMax,
+            ReleaseEntriesMin = options.ReleaseEntriesMin,
+            GetStateDamage = () => machine.StateCorruptionError,
+            IsApplyHalted = () => machine.IsHaltedForRepair,
+            GetErasedThroughIndex = GetErasedThroughIndex,
+            CreateMemberRemovalCommand = CreateMemberRemovalCommand,
+            IsNearSpaceShortage = () => host.Log.IsLowOnSpace || host.Compactor?.IsBlockedBy(id) == true,
+            LogBytesKeptWhenLowOnSpace = options.LogSegmentBytes / 2,
+            IsShortOfSpace = () => !host.Log.HasRoom || machine.DiskSpaceGuard is { IsLowOnSpace: true },
+        };
+        WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;
+        INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
+        return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, observer);
+    }
+
+    // At least two election timeouts, because a shorter outage may be only a process pause.
+    private long ToUnreachableTimeoutTicks(TimeSpan timeout) =>
+        Math.Max((long)Math.Ceiling(timeout / options.TickInterval), 2L * options.ElectionTicks);
+
+    private RaftOptions CreateCoreOptions(long sessionId, long incarnation) => new()
+    {
+        Self = options.NodeId,
+        Group = id,
+        Session = sessionId,
+        Incarnation = incarnation,
+        GroupIdentity = host.Scheduler.NextRandom() | 1,
+        ElectionTicks = options.ElectionTicks,
+        HeartbeatTicks = options.HeartbeatTicks,
+        ElectionDelayTicks = options.ElectionDelayTicks,
+        LeaseReads = options.LeaseReads,
+        Formats = options.SupportedLogFormats,
+        RaisesFormat = options.ActivatesFormats,
+        QuiesceTicks = options.QuiesceTicks,
+        EntryBytesMax = Command.ConfigurablePayloadBytesMax + CommandEnvelopeCodec.HeaderBytes,
+        PendingReadsMax = options.PendingReadsMax,
+        ForwardedProposalsMax = options.PendingProposalsMax,
+        // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
+        InflightBytesMax = Math.Min(InflightBytesMax, host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
+    };
+}

@@ -1,0 +1,67 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Limits;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>An awaitable proposal. The object is pooled, and is reused after its result has been taken.</summary>
+internal sealed class AwaitableProposal : ProposalInput
+{
+    private readonly RequestCompletionSource<CommandResult> _completion;
+    private AdaptiveRequestLimiter _limiter = null!;
+    private NodeMetrics _metrics = null!;
+    private int _payloadBytes;
+    private long _startTimestamp;
+    private bool _completesOnCommit;
+
+    /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
+    public AwaitableProposal() => _completion = new RequestCompletionSource<CommandResult>(ReturnToPool);
+
+    public ValueTask<CommandResult> Task => _completion.Task;
+
+    internal override bool CompletesOnCommit => _completesOnCommit;
+
+    /// <summary>Begins a proposal.</summary>
+    /// <param name="payload">The command, which is copied.</param>
+    /// <param name="limiter">The limit that is released when the proposal ends.</param>
+    /// <param name="metrics">Records the outcome and the latency.</param>
+    /// <param name="pool">The pool for the copy's buffer, or null to allocate one.</param>
+    /// <param name="completesOnCommit">Whether the caller needs no result, so that the proposal may complete on commit.</param>
+    public static AwaitableProposal Begin(
+        ReadOnlySpan<byte> payload, AdaptiveRequestLimiter limiter, NodeMetrics metrics, EnvelopePool? pool, bool completesOnCommit)
+    {
+        AwaitableProposal proposal = SharedObjectPool<AwaitableProposal>.Rent();
+        proposal.Reset(payload, pool);
+        (proposal._limiter, proposal._metrics, proposal._completesOnCommit) = (limiter, metrics, completesOnCommit);
+        (proposal._payloadBytes, proposal._startTimestamp) = (payload.Length, metrics.GetStartTimestamp());
+        return proposal;
+    }
+
+    /// <summary>Lets a token cancel the wait. The proposal itself continues, and still counts against the limit.</summary>
+    public void RegisterCancellation(CancellationToken token) => _completion.RegisterCancellation(token);
+
+    protected internal override void Succeed(CommandResult result)
+    {
+        _limiter.Leave(_payloadBytes);
+        _metrics.RecordProposal("applied", _startTimestamp);
+        _completion.Succeed(result);
+    }
+
+    protected internal override void Fail(RaftKvException reason)
+    {
+        _limiter.Leave(_payloadBytes);
+        _metrics.RecordProposal(reason.Outcome == WriteOutcome.NotApplied ? "not_applied" : "unknown", _startTimestamp);
+        _completion.Fail(reason);
+    }
+
+    private void ReturnToPool()
+    {
+        // Do not pool a proposal that completes on commit, because the driver's queue of uncommitted proposals may still refer to it.
+        if (_completesOnCommit)
+            return;
+        ClearEnvelope();
+        (_limiter, _metrics) = (null!, null!);
+        SharedObjectPool<AwaitableProposal>.Return(this);
+    }
+}

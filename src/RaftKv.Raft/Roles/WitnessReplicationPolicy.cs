@@ -1,0 +1,79 @@
+using RaftKv.Raft.Membership;
+using RaftKv.Raft.Replication;
+
+namespace RaftKv.Raft.Roles;
+
+/// <summary>
+/// Decides which entries a leader may send to witnesses. A witness votes for no candidate that is behind it (Raft 5.4.1), and cannot supply the
+/// missing entries. It therefore gets an entry only when a copy would survive the failures that the group tolerates. Data voters that count as down
+/// are not awaited. Traces: witness_waits_for_data, witness_waits_for_follower.
+/// </summary>
+internal readonly struct WitnessReplicationPolicy(Protocol protocol, LogReplicator replicator)
+{
+    /// <summary>The last entry that a witness may receive.</summary>
+    public LogIndex LastSendableIndex
+    {
+        get
+        {
+            Configuration configuration = protocol.Configuration;
+            LogIndex lastOnAnyVoter = LogIndex.Max(
+                LastIndexDurableOnDataVoters(1, configuration.Voters), LastIndexDurableOnDataVoters(1, configuration.VotersOutgoing));
+            LogIndex lastOnEnoughVoters = LogIndex.Min(
+                LastSendableIndexFor(configuration.Voters), LastSendableIndexFor(configuration.VotersOutgoing));
+            return LogIndex.Min(lastOnAnyVoter, LogIndex.Max(lastOnEnoughVoters, protocol.CommitIndex));
+        }
+    }
+
+    /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
+    public bool WritesHaveOneCopy
+    {
+        get
+        {
+            if (protocol.Configuration.Witnesses.IsEmpty)
+                return false;
+
+            // A new leader does not know yet what its peers have.
+            LogIndex requiredIndex = protocol.HasCommittedInTerm ? protocol.CommitIndex : LogIndex.Zero;
+            int copyCount = IsDataVoter(protocol.Self) ? 1 : 0;
+            foreach (PeerProgress peer in replicator.Peers)
+                copyCount += IsDataVoter(peer.Id) && !peer.Availability.IsDown && peer.MatchIndex >= requiredIndex ? 1 : 0;
+            return copyCount < 2;
+        }
+    }
+
+    private LogIndex LastSendableIndexFor(ReadOnlySpan<NodeId> voters)
+    {
+        // The leader never counts as down. If its disk stalls, it transfers leadership instead.
+        int availableVoterCount = 0;
+        foreach (NodeId voter in voters)
+            availableVoterCount += IsDataVoter(voter) && replicator.FindPeer(voter) is not { Availability.IsDown: true } ? 1 : 0;
+        int failuresTolerated = (voters.Length - 1) / 2;
+        return availableVoterCount == 0
+            ? protocol.Log.LastIndex
+            : LastIndexDurableOnDataVoters(Math.Min(availableVoterCount, failuresTolerated + 1), voters);
+    }
+
+    // Returns the last entry that is durable on the given number of data voters.
+    private LogIndex LastIndexDurableOnDataVoters(int copiesMin, ReadOnlySpan<NodeId> voters)
+    {
+        LogIndex lastIndex = LogIndex.Zero;
+        foreach (NodeId voter in voters)
+        {
+            LogIndex index = DurableIndexOf(voter);
+            int copyCount = 0;
+            foreach (NodeId other in voters)
+                copyCount += DurableIndexOf(other) >= index ? 1 : 0;
+            if (copyCount >= copiesMin)
+                lastIndex = LogIndex.Max(lastIndex, index);
+        }
+
+        return lastIndex;
+    }
+
+    private LogIndex DurableIndexOf(NodeId voter) =>
+        voter == protocol.Self
+            ? protocol.Log.DurableIndex
+            : replicator.FindPeer(voter) is { IsWitness: false } peer ? peer.MatchIndex : LogIndex.Zero;
+
+    private bool IsDataVoter(NodeId node) => protocol.Configuration.IsVoter(node) && !protocol.Configuration.IsWitness(node);
+}

@@ -1,0 +1,198 @@
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>The versions a range had at one revision, in key order.</summary>
+/// <remarks>
+/// At the newest revision, this scans the keys tree. At a past revision, it merges the keys tree and the history tree, and looks up the past version
+/// of each key that was changed or deleted since.
+/// </remarks>
+internal sealed class RangeAtRevisionCursor
+{
+    private readonly PageReader _reader;
+    private readonly KeyInterval _interval;
+    private readonly long _revision;
+    private readonly TreeCursor _keys;
+    private readonly BufferedKeyCursor? _bufferedKeys;
+    private readonly TreeCursor? _history;
+    private readonly PastVersionFinder? _finder;
+    private byte[] _keyBuffer = new byte[64];
+    private byte[] _historyKey = [];
+    private byte[] _record = [];
+    private int _recordLength;
+    private bool _recordIsOverflow;
+    private bool _isFromKeysTree;
+    private bool _hasStarted;
+    private bool _mustAdvanceKeys;
+    private int _keyLength;
+
+    public RangeAtRevisionCursor(VersionReader versions, KeyInterval interval, long revision)
+    {
+        _reader = versions.Reader;
+        _interval = interval;
+        _revision = revision;
+        _keys = new TreeCursor(_reader, versions.Trees[MvccTreeId.Keys].Root);
+        if (BufferedVersionLookup.EstimateBufferedKeyCount(versions.Trees) > 0)
+            _bufferedKeys = new BufferedKeyCursor(versions);
+        if (revision >= versions.Revision)
+            return;
+        _history = new TreeCursor(_reader, versions.Trees[MvccTreeId.History].Root);
+        _finder = new PastVersionFinder(versions);
+    }
+
+    /// <summary>The current key.</summary>
+    public ReadOnlySpan<byte> Key => _keyBuffer.AsSpan(0, _keyLength);
+
+    /// <summary>The current version. It is valid until the scan moves or another operation begins.</summary>
+    public VersionRecord Record => VersionRecord.Parse(GetStoredBytes(out bool isOverflow), isOverflow);
+
+    /// <summary>Returns the current version's stored bytes, and whether its value is in an overflow run.</summary>
+    public ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
+    {
+        isOverflow = _recordIsOverflow;
+        return _isFromKeysTree ? GetNewestVersion(out isOverflow) : _record.AsSpan(0, _recordLength);
+    }
+
+    public bool MoveNext() => _history is null ? MoveNextAtLatestRevision() : MoveNextAtPastRevision(_history);
+
+    /// <summary>Counts the versions not yet seen, one by one.</summary>
+    public long CountRemaining()
+    {
+        long count = 0;
+        while (MoveNext())
+            count++;
+        return count;
+    }
+
+    // Returns the newest version of the key at the keys cursor.
+    private ReadOnlySpan<byte> GetNewestVersion(out bool isOverflow)
+    {
+        isOverflow = false;
+        if (_bufferedKeys is not null && _bufferedKeys.AdvanceTo(Key))
+            return _bufferedKeys.NewestVersionBytes;
+        NodePage leaf = _keys.GetCurrentLeaf(out int index);
+        isOverflow = (leaf.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) != 0;
+        return leaf.Value(index);
+    }
+
+    private bool MoveNextAtLatestRevision()
+    {
+        bool hasKey = _hasStarted ? _keys.MoveNext() : _keys.SeekAtLeast(_interval.Start.Span);
+        _hasStarted = true;
+        if (!hasKey)
+            return false;
+        _isFromKeysTree = true;
+        _keyLength = CopyKey(_keys, ref _keyBuffer);
+        return _interval.EndsAfter(Key);
+    }
+
+    private bool MoveNextAtPastRevision(TreeCursor history)
+    {
+        if (!_hasStarted)
+            SeekToRangeStart(history);
+        _hasStarted = true;
+        while (MoveToNextCandidateKey(history, out bool isInKeysTree))
+        {
+            _reader.Pin();
+            if (TryLoadVersion(_finder!, isInKeysTree))
+                return true;
+        }
+        return false;
+    }
+
+    private void SeekToRangeStart(TreeCursor history)
+    {
+        _keys.SeekAtLeast(_interval.Start.Span);
+        int length = EncodeHistoryKey(_interval.Start.Span);
+        history.SeekAtLeast(_historyKey.AsSpan(0, length));
+    }
+
+    // Selects the smaller of the two cursors' keys. The history cursor skips that key's entries now, and the keys cursor advances on the next call.
+    private bool MoveToNextCandidateKey(TreeCursor history, out bool isInKeysTree)
+    {
+        isInKeysTree = _keys.IsValid;
+        if (_hasStarted && _mustAdvanceKeys)
+        {
+            _mustAdvanceKeys = false;
+            isInKeysTree = _keys.MoveNext();
+        }
+        if (isInKeysTree)
+            _keyLength = CopyKey(_keys, ref _keyBuffer);
+        if (history.IsValid)
+        {
+            int length = CopyKey(history, ref _historyKey);
+            Span<byte> historyUserKey = stackalloc byte[length];
+            historyUserKey = historyUserKey[..HistoryKeyCodec.ReadUserKey(_historyKey.AsSpan(0, length), historyUserKey)];
+            int comparison = isInKeysTree ? historyUserKey.SequenceCompareTo(Key) : -1;
+            if (comparison < 0)
+            {
+                ScratchBuffer.EnsureCapacity(ref _keyBuffer, historyUserKey.Length);
+                historyUserKey.CopyTo(_keyBuffer);
+                _keyLength = historyUserKey.Length;
+                isInKeysTree = false;
+            }
+            if (comparison <= 0)
+                history.SeekAtLeast(HistoryKeyAfterCurrent());
+        }
+        else if (!isInKeysTree)
+        {
+            return false;
+        }
+        _mustAdvanceKeys = isInKeysTree;
+        return _interval.EndsAfter(Key);
+    }
+
+    private ReadOnlySpan<byte> HistoryKeyAfterCurrent()
+    {
+        int length = EncodeHistoryKey(Key);
+        HistoryKeyCodec.WriteRevisionSuffix(_historyKey.AsSpan(length), long.MaxValue, int.MaxValue);
+        return _historyKey.AsSpan(0, length + HistoryKeyCodec.RevisionSuffixBytes);
+    }
+
+    private bool TryLoadVersion(PastVersionFinder finder, bool isInKeysTree)
+    {
+        (long Revision, int SubRevision)? newestPosition = null;
+        if (isInKeysTree)
+        {
+            VersionRecord record = VersionRecord.Parse(GetNewestVersion(out bool isOverflow), isOverflow);
+            if (record.ModRevision <= _revision)
+                return SetCurrent(record);
+            newestPosition = record.Position;
+        }
+        return finder.TryFindOlderThanNewest(Key, newestPosition, (_revision, int.MaxValue), out VersionRecord olderVersion)
+            && !olderVersion.IsDeletion
+            && SetCurrent(olderVersion);
+    }
+
+    // Encodes a key for the history tree, and leaves room for the suffix.
+    private int EncodeHistoryKey(ReadOnlySpan<byte> key)
+    {
+        ScratchBuffer.EnsureCapacity(ref _historyKey, HistoryKeyCodec.EncodedLength(key.Length));
+        return HistoryKeyCodec.WriteUserKey(_historyKey, key);
+    }
+
+    private static unsafe int CopyKey(TreeCursor cursor, ref byte[] buffer)
+    {
+        NodePage leaf = cursor.GetCurrentLeaf(out int index);
+        int length = leaf.KeyLength(index);
+        fixed (byte* key = ScratchBuffer.EnsureCapacity(ref buffer, length))
+        {
+            if (leaf.IsLongKey(index))
+                return cursor.CopyKey(buffer);
+            SmallMemoryCopier.Copy(leaf.Start + leaf.PrefixOffset, key, leaf.PrefixLength);
+            SmallMemoryCopier.Copy(
+                leaf.Start + leaf.CellOffset(index) + NodePage.LeafCellHeaderBytes, key + leaf.PrefixLength, length - leaf.PrefixLength);
+        }
+        return length;
+    }
+
+    private bool SetCurrent(in VersionRecord record)
+    {
+        ScratchBuffer.EnsureCapacity(ref _record, VersionRecord.HeaderBytesMax + record.Value.Length);
+        _recordLength = record.Write(_record);
+        _recordIsOverflow = record.IsValueOverflow;
+        _isFromKeysTree = false;
+        return true;
+    }
+}

@@ -1,0 +1,107 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>The pages from a tree's root to a leaf, all writable by the current transaction.</summary>
+internal sealed unsafe class WritableTreePath(NodePageBuilder builder)
+{
+    private const int DepthMax = 32;
+
+    private readonly PagePointer[] _pages = new PagePointer[DepthMax];
+    private readonly int[] _childIndexes = new int[DepthMax];
+
+    public TreeTransaction Transaction { get; private set; } = null!;
+
+    public int TreeId { get; private set; }
+
+    /// <summary>Depth of the leaf; the root's is 0.</summary>
+    public int LeafDepth { get; private set; }
+
+    public PageFile File => Transaction.Reader.File;
+
+    public ref TreeRoot Root => ref Transaction.Trees[TreeId];
+
+    /// <summary>The page at a depth.</summary>
+    public NodePage PageAt(int depth) => Transaction.Reader.Get(_pages[depth]);
+
+    /// <summary>The slot that leads to the next depth.</summary>
+    public int ChildIndexAt(int depth) => _childIndexes[depth];
+
+    /// <summary>The number of descents made to change a leaf.</summary>
+    public long DescentCount { get; private set; }
+
+    /// <summary>Descends to the leaf whose range contains a key, and copies each page that the transaction does not own yet.</summary>
+    public NodePage Descend(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key)
+    {
+        DescentCount++;
+        Transaction = transaction;
+        TreeId = treeId;
+        LeafDepth = 0;
+        PagePointer pointer = Root.Root;
+        NodePage page = transaction.MakeWritable(ref pointer);
+        Root = Root with { Root = pointer };
+        _pages[0] = pointer;
+        while (!page.IsLeaf)
+        {
+            Invariant.Check(LeafDepth + 1 < DepthMax);
+            int index = page.FindChildIndex(key, File);
+            _childIndexes[LeafDepth] = index;
+            PagePointer oldPointer = page.Child(index);
+            pointer = oldPointer;
+            NodePage child = transaction.MakeWritable(ref pointer);
+            if (pointer.PageNumber != oldPointer.PageNumber)
+                page.SetChild(index, pointer);
+            _pages[++LeafDepth] = pointer;
+            page = child;
+        }
+        return page;
+    }
+
+    /// <summary>Returns the separator before the next leaf, or empty if this is the last leaf.</summary>
+    public byte[] GetNextLeafSeparator()
+    {
+        for (int depth = LeafDepth - 1; depth >= 0; depth--)
+        {
+            NodePage page = PageAt(depth);
+            if (_childIndexes[depth] + 1 < page.CellCount)
+                return page.Key(_childIndexes[depth] + 1, File);
+        }
+        return [];
+    }
+
+    /// <summary>Adjusts the entry counts along the path.</summary>
+    public void AdjustEntryCounts(int delta)
+    {
+        Root = Root with { EntryCount = Root.EntryCount + delta };
+        for (int depth = 0; depth < LeafDepth; depth++)
+        {
+            NodePage page = PageAt(depth);
+            page.SetSubtreeEntryCount(_childIndexes[depth], page.SubtreeEntryCount(_childIndexes[depth]) + delta);
+        }
+    }
+
+    /// <summary>Records in the branches above a depth that the subtree has an overflow run.</summary>
+    public void MarkHasOverflow(int depth)
+    {
+        for (int ancestorDepth = 0; ancestorDepth < depth; ancestorDepth++)
+            PageAt(ancestorDepth).MarkSubtreeHasOverflow(_childIndexes[ancestorDepth]);
+    }
+
+    /// <summary>Adds a new root with the old root as its only child. All depths increase by one.</summary>
+    public void AddRootLevel()
+    {
+        Invariant.Check(LeafDepth + 1 < DepthMax);
+        NodePage oldRoot = PageAt(0);
+        byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
+        NodePageBuilder.WriteChildPayload(payload, _pages[0], oldRoot.ComputeSubtreeSummary());
+        NodePage page = Transaction.NewPage(out PagePointer pointer);
+        TreeNodeEntry onlyChild = TreeNodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellHeaderBytes, 0);
+        builder.Build(page, new ReadOnlySpan<TreeNodeEntry>(in onlyChild), pointer.PageNumber, oldRoot.Level + 1, Transaction.Id);
+        Root = Root with { Root = pointer };
+        Array.Copy(_pages, 0, _pages, 1, LeafDepth + 1);
+        Array.Copy(_childIndexes, 0, _childIndexes, 1, LeafDepth + 1);
+        _pages[0] = pointer;
+        _childIndexes[0] = 0;
+        LeafDepth++;
+    }
+}

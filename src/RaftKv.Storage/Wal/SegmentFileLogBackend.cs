@@ -1,0 +1,256 @@
+using System.Runtime.InteropServices;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Storage.Wal;
+
+/// <summary>The built-in log, in segment files of its own format.</summary>
+internal sealed class SegmentFileLogBackend : ILogBackend
+{
+    private readonly DurableWalState _state;
+    private readonly WalGroupCommitWriter _writer;
+    private readonly GroupCommitQueue _queue;
+    private readonly WalOptions _options;
+    private readonly SegmentFileManager _files;
+    private volatile bool _disposed;
+
+    private SegmentFileLogBackend(RecoveredLog recovered, WalOptions options)
+    {
+        RecoveryReport = recovered.Report;
+        LogIdentity = recovered.LogIdentity;
+        _options = options;
+        _files = recovered.FileManager;
+        _state = new DurableWalState(recovered);
+        _writer = new WalGroupCommitWriter(_state, recovered, options);
+        _queue = new GroupCommitQueue(_writer.WriteBytesMax, _writer.Commit);
+    }
+
+    public WalRecoveryReport RecoveryReport { get; }
+
+    public long LogIdentity { get; }
+
+    public IReadOnlyList<long> GroupIds
+    {
+        get
+        {
+            lock (_state.Gate)
+                return [.. _state.Groups.Keys];
+        }
+    }
+
+    public bool HasDiskSpace => _writer.Preallocator.HasDiskSpace;
+
+    public bool IsLowOnSpace => _files.IsLowOnSpace;
+
+    public bool CanErase => true;
+
+    /// <inheritdoc cref="DurableWalState.LayoutVersion"/>
+    public long LayoutVersion => _state.LayoutVersion;
+
+    /// <summary>The number of the segment that is being written.</summary>
+    public long CurrentSegmentSequence
+    {
+        get
+        {
+            lock (_state.Gate)
+                return _state.Segments[^1].Header.Sequence;
+        }
+    }
+
+    public static SegmentFileLogBackend Open(IStorageDirectory directory, WalOptions options)
+    {
+        options.Validate();
+        RecoveredLog recovered = LogOpener.Open(directory, options);
+        try
+        {
+            return new SegmentFileLogBackend(recovered, options);
+        }
+        catch
+        {
+            recovered.Segments.ForEach(segment => segment.Dispose());
+            throw;
+        }
+    }
+
+    public void Append(WalBatch batch)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        if (batch.IsEmpty)
+            return;
+        batch.Compress(_options.Codec, _options.CompressionThresholdBytes);
+        Submit(batch);
+    }
+
+    public long FirstIndex(long groupId)
+    {
+        lock (_state.Gate)
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.FirstIndex : 1;
+    }
+
+    public long LastIndex(long groupId)
+    {
+        lock (_state.Gate)
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.LastIndex : 0;
+    }
+
+    public long TagAt(long groupId, long index)
+    {
+        lock (_state.Gate)
+            return RequireGroupWithRange(groupId, index, index).TagAt(index);
+    }
+
+    public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long groupId)
+    {
+        lock (_state.Gate)
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.CopyTagRuns() : [];
+    }
+
+    public ReadOnlyMemory<byte> GetState(long groupId)
+    {
+        lock (_state.Gate)
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.StateBlob : ReadOnlyMemory<byte>.Empty;
+    }
+
+    public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)
+    {
+        List<EntryLocation> locations = [];
+        lock (_state.Gate)
+        {
+            WalGroupIndex groupIndex = RequireGroupWithRange(groupId, firstIndex, lastIndex);
+            long bytes = 0;
+            for (long index = firstIndex; index <= lastIndex; index++)
+            {
+                EntryLocation location = groupIndex.Locate(index);
+                bytes += location.PayloadLength;
+                if (bytes > maxBytes && index > firstIndex)
+                    break;
+                locations.Add(location);
+                location.Segment.PinCount++;
+            }
+        }
+
+        try
+        {
+            WalEntryReader reader = new(groupId, _options.Codec, maxBytes, destination);
+            return reader.Read(firstIndex, CollectionsMarshal.AsSpan(locations));
+        }
+        finally
+        {
+            lock (_state.Gate)
+                locations.ForEach(location => location.Segment.PinCount--);
+        }
+    }
+
+    public void Release(long groupId, long throughIndex)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        lock (_state.Gate)
+            _state.Release(groupId, throughIndex);
+    }
+
+    /// <inheritdoc cref="DurableWalState.GetUsageByGroup"/>
+    public List<GroupLogDiskUsage> GetUsageByGroup()
+    {
+        lock (_state.Gate)
+            return _state.GetUsageByGroup(erasedBeforeSegment: _files.FirstReusableSegment);
+    }
+
+    /// <summary>Copies all entries of some groups to the end of the log, and frees the segments that no group needs any more.</summary>
+    /// <exception cref="StorageException">An entry is damaged, or the write failed as an append can. The groups still have their entries.</exception>
+    public void RelocateEntries(IEnumerable<long> groupIds)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        _writer.RelocateEntries(groupIds);
+        // A separate write frees the originals. Damage to the log's last write looks like a crash, and would silently lose the only copies.
+        Submit(CreateDurabilityMarkBatch());
+    }
+
+    public void RetryReserveSpace()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        _writer.Preallocator.RequestRetry();
+        Submit(CreateDurabilityMarkBatch());
+    }
+
+    public IReadOnlyList<string> CopyDamagedSegments() =>
+        [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_files.CopyDamagedFile).OfType<string>()];
+
+    public IReadOnlyList<string> DeleteDamagedSegments() => _files.DeleteDamagedCopies();
+
+    public void BeginErasure()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        _writer.RequestUnrecycledSegment();
+        Submit(CreateDurabilityMarkBatch());
+    }
+
+    public bool TryFinishErasure()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        // A release becomes durable with the next write, which also drops the segments that it has freed.
+        Submit(CreateDurabilityMarkBatch());
+        long firstReusableSegment = _files.FirstReusableSegment;
+        lock (_state.Gate)
+        {
+            if (_state.FirstRetainedSegment < firstReusableSegment)
+                return false;
+        }
+        _files.DeleteSegmentsOutside(firstReusableSegment, long.MaxValue);
+        return true;
+    }
+
+    // Writes a mark and closes the log. The mark distinguishes later damage to the last records from a torn write.
+    public void Dispose()
+    {
+        if (_disposed)
+            return;
+        _disposed = true;
+        try
+        {
+            Submit(CreateDurabilityMarkBatch());
+        }
+        catch (StorageException)
+        {
+            // Everything acknowledged is durable without the mark.
+        }
+
+        _writer.Dispose();
+        lock (_state.Gate)
+            _state.Segments.ForEach(segment => segment.Dispose());
+    }
+
+    // Creates a batch with one empty mark record.
+    private static WalBatch CreateDurabilityMarkBatch()
+    {
+        WalBatch markBatch = new();
+        markBatch.Add(WalRecordType.Mark, 0, 0, 0, 0, []);
+        return markBatch;
+    }
+
+    private static StorageException CloneException(StorageException error) => error switch
+    {
+        StorageFullException => new StorageFullException(error.Message, error),
+        StorageIoException => new StorageIoException(error.Message, error),
+        _ => new StorageFailedException(error.Message, error),
+    };
+
+    private void Submit(WalBatch batch)
+    {
+        WalAppendRequest request = WalAppendRequest.ForCurrentThread(batch);
+        _queue.SubmitAndWait(request);
+        if (request.ValidationError is { } validationError)
+            throw validationError;
+        if (request.Error is { } error)
+            throw CloneException(error);
+    }
+
+    private WalGroupIndex RequireGroupWithRange(long groupId, long first, long lastIndex)
+    {
+        if (_state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) && first >= groupIndex.FirstIndex && lastIndex <= groupIndex.LastIndex
+            && first <= lastIndex)
+            return groupIndex;
+        throw new ArgumentOutOfRangeException(
+            nameof(first),
+            $"Group {groupId} has entries {groupIndex?.FirstIndex ?? 1} to {groupIndex?.LastIndex ?? 0}, "
+                + $"but entries {first} to {lastIndex} were requested.");
+    }
+}

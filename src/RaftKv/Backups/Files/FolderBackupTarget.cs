@@ -1,0 +1,99 @@
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Backups;
+
+/// <summary>A backup target in a folder that only its owner can access. All methods complete synchronously.</summary>
+internal sealed class FolderBackupTarget(string folder) : IBackupTarget
+{
+    /// <summary>The suffix of a file that is still being written.</summary>
+    public const string PartialSuffix = ".partial";
+
+    private const int CopyBufferBytes = 256 * 1024;
+
+    // Flush in small steps, because one large flush would delay log flushes on the same disk. Only Linux can start write-back without a flush.
+    private static readonly long FlushIntervalBytes = OperatingSystem.IsLinux() ? 512 << 10 : 4 << 20;
+
+    private readonly string _folder = Path.GetFullPath(folder);
+
+    // Whether the last listing found the folder. If so, a write must not create it again, because that would hide its disappearance.
+    private volatile bool _lastListingFoundFolder;
+
+    public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
+    {
+        if (!_lastListingFoundFolder)
+            OwnerOnlyFiles.CreateDirectory(_folder);
+        string path = Path.Combine(_folder, name);
+        try
+        {
+            OwnerOnlyFiles.Create(path + PartialSuffix).Dispose();
+            using (IStorageDirectory directory = OsDirectory.Open(_folder))
+            using (IStorageFile file = directory.Open(name + PartialSuffix))
+                Copy(content, file);
+            OwnerOnlyFiles.MoveDurably(path + PartialSuffix, path);
+        }
+        finally
+        {
+            RetryingFileOperations.Delete(path + PartialSuffix);
+        }
+        return Task.CompletedTask;
+    }
+
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Task.FromResult<Stream>(new CacheEvictingFileStream(Path.Combine(_folder, name)));
+        }
+        catch (DirectoryNotFoundException missing)
+        {
+            throw new FileNotFoundException(missing.Message, name, missing);
+        }
+    }
+
+    // Only a missing folder counts as empty. An empty list can end the backup chain, so any other error must fail the call.
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        if (File.Exists(_folder))
+            throw new IOException($"{_folder} is a file, but backups need a folder.");
+        try
+        {
+            IReadOnlyList<string> names = [.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))];
+            _lastListingFoundFolder = true;
+            return Task.FromResult(names);
+        }
+        catch (DirectoryNotFoundException)
+        {
+            _lastListingFoundFolder = false;
+            return Task.FromResult<IReadOnlyList<string>>([]);
+        }
+    }
+
+    public Task DeleteAsync(string name, CancellationToken cancellationToken)
+    {
+        RetryingFileOperations.Delete(Path.Combine(_folder, name));
+        return Task.CompletedTask;
+    }
+
+    public override string ToString() => _folder;
+
+    private static void Copy(Stream content, IStorageFile file)
+    {
+        byte[] piece = new byte[CopyBufferBytes];
+        (long flushedOffset, long evictedOffset) = (0, 0);
+        // Full buffers keep the writes aligned, which halves their cost in the page cache.
+        while (content.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var bytesRead)
+        {
+            file.Write(file.Length, piece.AsSpan(0, bytesRead));
+            if (file.Length - flushedOffset < FlushIntervalBytes)
+                continue;
+            if (OperatingSystem.IsLinux())
+                file.BeginWriteBack(flushedOffset, file.Length - flushedOffset);
+            else
+                file.Flush();
+            // Evict the previous range, which is on disk by now. That frees the page cache for the store, and makes verification read from the disk.
+            file.Evict(evictedOffset, flushedOffset - evictedOffset);
+            (evictedOffset, flushedOffset) = (flushedOffset, file.Length);
+        }
+        file.Flush();
+    }
+}

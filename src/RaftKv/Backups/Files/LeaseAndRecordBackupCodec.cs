@@ -1,0 +1,124 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using System.Security.Cryptography;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Reads and writes the lease and record tables for backups. The tables have no history, so a backup contains each one in full.</summary>
+internal static class LeaseAndRecordBackupCodec
+{
+    /// <summary>The page is small, because each record can be as large as a request.</summary>
+    public const int RecordsPerPage = 8;
+
+    private const int LeasesPerPage = 4096;
+    private const int DeletionsPerPage = 64;
+    private const long TtlRoundingStepMillisMin = 1000;
+    private const long TtlRoundingStepMillisMax = 3_600_000;
+
+    /// <summary>Lists a page of blobs from one read view.</summary>
+    public delegate IReadOnlyList<NamedBlob> BlobLister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> afterName, int count);
+
+    public static BlobLister ListerFor(MvccReadTransaction view) => (prefix, afterName, count) => view.ListBlobs(prefix.Span, afterName.Span, count);
+
+    public static BlobLister ListerFor(MvccWriteTransaction batch) =>
+        (prefix, afterName, count) => batch.ListBlobs(prefix.Span, afterName.Span, count);
+
+    /// <summary>Encodes all leases.</summary>
+    /// <param name="listBlobs">Lists the blobs.</param>
+    /// <param name="clusterTime">The cluster's clock. Null omits the remaining times, which builds before machine format 6 cannot read.</param>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeLeases(BlobLister listBlobs, ClusterTime? clusterTime) =>
+        EncodeTable(BackupEntryKind.LeaseTableStart, ListPages(listBlobs, BlobNames.LeasePrefix, LeasesPerPage), (entries, blob) =>
+        {
+            (long leaseId, LeaseRecord lease) = (BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value));
+            entries.WriteLease(
+                leaseId, lease.TimeToLiveMillis, clusterTime is { } now ? RoundedRemainingMillis(lease, now.MillisOnClockOfLease(leaseId)) : null);
+        });
+
+    /// <summary>Encodes the leases that ended after a log entry. The lease table must follow, because it replaces them in a whole file.</summary>
+    public static ReadOnlyMemory<byte> EncodeLeasesEndedAfter(BlobLister listBlobs, long index)
+    {
+        BackupEntryWriter entries = new();
+        foreach (NamedBlob blob in ListPages(listBlobs, BlobNames.EndedLeaseSlotPrefix, LeasesPerPage).SelectMany(static page => page))
+        {
+            if (EndedLeaseRingBuffer.Decode(blob.Value) is var lease && lease.Index > index)
+                entries.WriteLease(lease.Id, lease.TimeToLive);
+        }
+        return entries.WrittenMemory;
+    }
+
+    /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeRecords(BlobLister listBlobs) =>
+        EncodeTable(BackupEntryKind.RecordTableStart, ListPages(listBlobs, BlobNames.Record([]), RecordsPerPage), static (entries, record) =>
+        {
+            if (!record.Name.Span.SequenceEqual(BackupState.BlobName.Span))
+                entries.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecordTable.Decode("", record.Value).Value);
+        });
+
+    public static void PutLease(MvccWriteTransaction batch, long leaseId, long timeToLiveMillis, long? remainingMillis = null) =>
+        batch.PutBlob(
+            BlobNames.Lease(leaseId),
+            new LeaseRecord(timeToLiveMillis, RestoreChunkApplier.RestoredRecordVersion, remainingMillis ?? timeToLiveMillis).Encode().Span);
+
+    /// <summary>Gives every lease its full time to live.</summary>
+    public static void RenewLeases(MvccWriteTransaction batch)
+    {
+        foreach (NamedBlob blob in ListPages(ListerFor(batch), BlobNames.LeasePrefix, LeasesPerPage).SelectMany(static page => page))
+            PutLease(batch, BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLiveMillis);
+    }
+
+    public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
+        batch.PutBlob(BlobNames.Record(name), StoredRecordTable.Encode(value, RestoreChunkApplier.RestoredRecordVersion));
+
+    /// <summary>Deletes all blobs whose names begin with the prefix.</summary>
+    public static void ClearTable(MvccWriteTransaction batch, ReadOnlyMemory<byte> prefix)
+    {
+        while (batch.ListBlobs(prefix.Span, default, DeletionsPerPage) is [_, ..] page)
+        {
+            foreach (NamedBlob blob in page)
+                batch.DeleteBlob(blob.Name.Span);
+        }
+    }
+
+    public static long ComputeDigest(IEnumerable<ReadOnlyMemory<byte>> table)
+    {
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach (ReadOnlyMemory<byte> piece in table)
+            hash.AppendData(piece.Span);
+        return BinaryPrimitives.ReadInt64LittleEndian(hash.GetHashAndReset());
+    }
+
+    public static IEnumerable<IReadOnlyList<NamedBlob>> ListPages(BlobLister listBlobs, ReadOnlyMemory<byte> prefix, int pageSize)
+    {
+        for (ReadOnlyMemory<byte> afterName = default; listBlobs(prefix, afterName, pageSize) is [_, ..] page; afterName = page[^1].Name)
+            yield return page;
+    }
+
+    // Rounds the clock to steps of at most 1% of the time to live, because every change makes the next backup save the lease table again. The steps
+    // are powers of two, so that many leases change at the same moment.
+    private static long RoundedRemainingMillis(in LeaseRecord lease, long nowMillis)
+    {
+        long roundingStepMillis = 1L << BitOperations.Log2(
+            (ulong)Math.Clamp(lease.TimeToLiveMillis / 100, TtlRoundingStepMillisMin, TtlRoundingStepMillisMax));
+        return Math.Max(1, lease.RemainingMillisAt(nowMillis / roundingStepMillis * roundingStepMillis));
+    }
+
+    private static IEnumerable<ReadOnlyMemory<byte>> EncodeTable(
+        BackupEntryKind kind, IEnumerable<IReadOnlyList<NamedBlob>> pages, Action<BackupEntryWriter, NamedBlob> write)
+    {
+        BackupEntryWriter entries = new();
+        entries.WriteMarker(kind);
+        foreach (IReadOnlyList<NamedBlob> page in pages)
+        {
+            foreach (NamedBlob blob in page)
+                write(entries, blob);
+            if (entries.WrittenMemory.Length < BackupFrameCodec.PayloadBytesMax)
+                continue;
+            yield return entries.WrittenMemory;
+            entries.Clear();
+        }
+        yield return entries.WrittenMemory;
+    }
+}

@@ -1,0 +1,289 @@
+using RaftKv.Commands;
+using RaftKv.Diagnostics;
+using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Delays the opening of a new cluster's member until the backup is restored. The cluster is bootstrapped empty, as usual. The leader chooses the
+/// state, builds it in a scratch directory, and replicates it through the log (<see cref="RestoreChunkApplier"/>). After a failover, the next leader
+/// resumes with the same state.
+/// </summary>
+internal sealed class BootstrapRestoreRunner(
+    IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
+{
+    private const string ScratchFolder = "restore";
+    private const int PieceBytesMax = 1 << 20;
+
+    // Pieces are read, logged and applied by different threads. A few in flight keep each thread busy while another one pauses.
+    private const int PiecesInFlightMax = 4;
+
+    // Room for the command's source, offset and length fields.
+    private const int CommandOverheadBytes = 256;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverheadBytes);
+    private readonly BlockingJobRunner _jobRunner = new(node.Time);
+
+    /// <summary>
+    /// Completes when the member's store is usable. Waits only if the store is partly restored, or is empty with a restore configured.
+    /// </summary>
+    /// <exception cref="RaftKvException">This member is the leader and cannot restore the backup, or it has stopped.</exception>
+    public Task EnsureRestoredAsync()
+    {
+        if (IsRestorePending(out _))
+            return _jobRunner.Run(RunAsync);
+        // Do not warn in a cluster that was restored, where the setting may stay in place. Such a cluster's revision is at least RevisionBump.
+        if (options.Restore is not null && machine.Signal.Revision is < StoreRecovery.RevisionBump and var revision)
+            BackupLog.RestoreIgnored(StoreLogMessages.CreateLogger(options), node.Status.NodeId, revision);
+        return Task.CompletedTask;
+    }
+
+    private bool IsRestorePending(out BackupLoadProgress? progress)
+    {
+        machine.ReaderGate.Enter();
+        try
+        {
+            using MvccReadTransaction view = machine.Store.BeginRead();
+            progress = BackupLoadProgress.Decode(view.GetBlob(BlobNames.RestoreProgress.Span));
+            if (progress is not null && progress.Revision != view.Revision)
+            {
+                throw BackupCatalog.RestoreError(
+                    "The restore failed, because a member without the setting Restore wrote to the store before it finished. Set Restore on all "
+                    + "members, and restart them with empty directories.");
+            }
+            return progress is not null || (options.Restore is not null && view.Revision == 1);
+        }
+        finally
+        {
+            machine.ReaderGate.Leave();
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        TraceSuppressor.Suppress();
+        LogStep("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
+        try
+        {
+            while (IsRestorePending(out _))
+            {
+                if (node.Status.StopReason is { } stopReason)
+                    throw stopReason;
+                if (node.Status.Raft.Role == Role.Leader)
+                    await RestoreAsLeaderAsync().InPlace();
+                await _jobRunner.Pause(PollInterval, cancellationToken);
+            }
+        }
+        finally
+        {
+            using IStorageDirectory scratchDirectory = machine.Directory.OpenDirectory(ScratchFolder);
+            foreach (string name in scratchDirectory.List())
+                scratchDirectory.Delete(name);
+        }
+    }
+
+    private async Task RestoreAsLeaderAsync()
+    {
+        try
+        {
+            await _jobRunner.Wait(node.ReadBarrierAsync(cancellationToken));
+            if (!IsRestorePending(out BackupLoadProgress? progress))
+                return;
+            if (options.Restore is not { } restoreOptions)
+            {
+                throw BackupCatalog.RestoreError(
+                    "The cluster is only partially restored, and the setting Restore was removed. Set Restore to its previous value, or restart all "
+                    + "members with empty directories.");
+            }
+            if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
+                await RestoreAsync(restoreOptions, progress is null ? null : RestoreStreamPosition.Decode(progress)).InPlace();
+            else if (!options.ActivatesFormats)
+            {
+                throw BackupCatalog.RestoreError("The backup cannot be restored, because the newest data format is not active: bootstrap the cluster "
+                    + "with ActivatesFormats enabled.");
+            }
+        }
+        catch (RaftKvException transient) when (transient.Error != RaftKvError.Storage)
+        {
+            // The error is transient. The next leader resumes from the last applied piece.
+        }
+        catch (Exception e) when (e is not (RaftKvException or OperationCanceledException))
+        {
+            // The target may be application code, so it can throw any exception.
+            throw BackupCatalog.RestoreError($"The backup cannot be restored: {e.Message}", e);
+        }
+    }
+
+    private async Task RestoreAsync(RestoreOptions restoreOptions, RestoreStreamPosition? resumePosition)
+    {
+        RestoreProgressReporter reporter = new(_jobRunner.Scheduler, LogStep, Warn);
+        BackupReader reader = new(BackupReader.ResolveTarget(restoreOptions.Folder, restoreOptions.Target), node.Time, reporter, cancellationToken)
+        {
+            DecryptionKeys = restoreOptions.ReadEncryptionKeys().Union(options.ReadBackupKeys()),
+        };
+        BackupCatalog catalog = new(reader);
+        RestorePlan plan = resumePosition is null
+            ? catalog.ChoosePlan(restoreOptions, options.TimeProvider.GetUtcNow())
+            : catalog.RebuildInterruptedPlan(resumePosition.LastFile, resumePosition.Revision, resumePosition.NewestRevision);
+        if (plan.SkippedHistoryWarning is { } warning)
+            Warn(warning);
+        LogStep($"restores revision {plan.Revision} of {BackupFileName.Describe(plan.LastChangeFile.CapturedAt)} from {reader}");
+        StoreMemory memory = options.DivideMemoryBudget();
+        // Every attempt builds this store again, and the log makes its content durable.
+        using NonFlushingDirectory scratchDirectory = new(machine.Directory.OpenDirectory(ScratchFolder));
+        using MvccStore store = new RestoredStoreBuilder(
+            reader, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratchDirectory, false);
+        using (MvccWriteTransaction batch = store.BeginWrite())
+        {
+            RestoredStateCleaner.RemoveOldClusterState(batch);
+            batch.Compact(batch.Revision);
+            batch.Commit(store.Applied);
+        }
+        // A resumed restore must send the same bytes, even if the format was raised meanwhile.
+        RestoreStreamPosition startPosition = resumePosition
+            ?? new(plan.LastChangeFile, plan.Revision, plan.NewestRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth,
+                Offset: 0);
+        using MvccReadTransaction view = store.BeginRead();
+        long revision = plan.NewestRevision + StoreRecovery.RevisionBump;
+        await ProposePiecesAsync(
+            SplitIntoCommands(Encode(view, revision, startPosition.HasLeaseTimes, memory.AnswerBytes), startPosition, reporter)).InPlace();
+        LogStep($"has restored the backup; the cluster begins at revision {revision}");
+    }
+
+    private async Task ProposePiecesAsync(IEnumerable<EncodedLoadCommand> pieces)
+    {
+        Queue<(EncodedLoadCommand, Task)> inFlightProposals = new();
+        foreach (EncodedLoadCommand piece in pieces)
+        {
+            await ConfirmProposalsAsync(inFlightProposals, inFlightMax: PiecesInFlightMax - 1).InPlace();
+            if (!IsApplied(piece, out _))
+                inFlightProposals.Enqueue((piece, TryProposeAsync(piece)));
+        }
+        await ConfirmProposalsAsync(inFlightProposals, inFlightMax: 0).InPlace();
+    }
+
+    // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset. Each chunk is valid until the next.
+    private IEnumerable<ReadOnlyMemory<byte>> Encode(MvccReadTransaction view, long revision, bool hasLeaseTimes, long sortBytes)
+    {
+        Invariant.Check(view.CompactedRevision == view.Revision);
+        BackupEntryWriter entries = new();
+        CompactedVersionCursor versionCursor = view.ScanCompactedVersions(sortBytes);
+        while (versionCursor.TryCopyNext(out StoredVersion version))
+        {
+            if (!version.IsDeletion)
+                entries.WriteKeyVersion(version);
+            if (entries.WrittenMemory.Length < _pieceBytes / 8 * 7)
+                continue;
+            yield return entries.WrittenMemory;
+            entries.Clear();
+        }
+        entries.WriteRecord(KeyRange.ToUtf8(BackupState.RecordName), BackupState.Read(view).Encode());
+        yield return entries.WrittenMemory;
+        ClusterTime? clusterTime = hasLeaseTimes ? ClusterClockRecord.Read(view).Reading.Time : null;
+        foreach (ReadOnlyMemory<byte> table in LeaseAndRecordBackupCodec.EncodeLeases(LeaseAndRecordBackupCodec.ListerFor(view), clusterTime).Concat(
+            LeaseAndRecordBackupCodec.EncodeRecords(LeaseAndRecordBackupCodec.ListerFor(view))))
+            yield return table;
+        entries.Clear();
+        entries.WriteEnd(revision);
+        yield return entries.WrittenMemory;
+    }
+
+    // Skips the bytes that are already applied, and splits the rest into commands that fit a request.
+    private IEnumerable<EncodedLoadCommand> SplitIntoCommands(
+        IEnumerable<ReadOnlyMemory<byte>> chunks, RestoreStreamPosition startPosition, RestoreProgressReporter reporter)
+    {
+        byte[] source = startPosition.EncodeStreamId();
+        long offset = 0;
+        foreach (ReadOnlyMemory<byte> chunk in chunks)
+        {
+            for (int chunkOffset = (int)Math.Clamp(startPosition.Offset - offset, 0, chunk.Length); chunkOffset < chunk.Length; chunkOffset +=
+                _pieceBytes)
+            {
+                ReadOnlyMemory<byte> bytes = chunk.Slice(chunkOffset, Math.Min(_pieceBytes, chunk.Length - chunkOffset));
+                yield return new EncodedLoadCommand(
+                    source, offset + chunkOffset, bytes.Length, CommandCodec.Write(new LoadBackupCommand(source, offset + chunkOffset, bytes)));
+            }
+            offset += chunk.Length;
+            reporter.ReportProgress(() => $"has sent {FindingFormatter.FormatSize(offset)} of the restored state to the cluster");
+        }
+    }
+
+    private async Task TryProposeAsync(EncodedLoadCommand piece)
+    {
+        try
+        {
+            await node.ProposeAsync(piece.Command, cancellationToken).InPlace();
+        }
+        catch (RaftKvException)
+        {
+            // Ignore the failure: the stored load progress shows whether the piece was applied. If the failure persists, the retry reports it.
+        }
+    }
+
+    // The store rejects all pieces after a missing one. So after a retry, confirm every piece in flight before sending another.
+    private async Task ConfirmProposalsAsync(Queue<(EncodedLoadCommand, Task)> inFlightProposals, int inFlightMax)
+    {
+        while (inFlightProposals.Count > inFlightMax)
+        {
+            (EncodedLoadCommand piece, Task proposalTask) = inFlightProposals.Dequeue();
+            await _jobRunner.Wait(proposalTask);
+            if (CheckApplied(piece))
+                continue;
+            await RetryProposalAsync(piece).InPlace();
+            inFlightMax = 0;
+        }
+    }
+
+    // A member that has lost leadership keeps proposing through the new leader, which is faster than having that leader rebuild the state.
+    private async Task RetryProposalAsync(EncodedLoadCommand piece)
+    {
+        while (!CheckApplied(piece))
+        {
+            try
+            {
+                await _jobRunner.Wait(node.ProposeAsync(piece.Command, cancellationToken));
+            }
+            catch (RaftKvException noSpace) when (noSpace.Error == RaftKvError.NoSpace)
+            {
+                throw BackupCatalog.RestoreError($"The backup cannot be restored: {noSpace.Message}", noSpace);
+            }
+            catch (RaftKvException) when (node.Status.StopReason is null)
+            {
+                await _jobRunner.Pause(PollInterval, cancellationToken);
+                continue;
+            }
+            if (!CheckApplied(piece))
+                throw BackupCatalog.RestoreError($"The store rejected the backup data at offset {piece.Offset}.");
+        }
+    }
+
+    private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress) => !IsRestorePending(out progress)
+        || (progress?.AppliedBytes >= piece.Offset + piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
+
+    // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
+    private bool CheckApplied(EncodedLoadCommand piece)
+    {
+        if (IsApplied(piece, out BackupLoadProgress? progress))
+            return true;
+        if (progress is null || (progress.AppliedBytes == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
+            return false;
+        throw new RaftKvException("This member stopped restoring the backup, because a new leader continues the restore.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+    }
+
+    private void LogStep(string step) => BackupLog.Restoring(StoreLogMessages.CreateLogger(options), node.Status.NodeId, step);
+
+    private void Warn(string warning) => BackupLog.RestoreWarning(StoreLogMessages.CreateLogger(options), node.Status.NodeId, warning);
+
+    // An encoded LoadBackupCommand, and its place in the stream.
+    private sealed record EncodedLoadCommand(ReadOnlyMemory<byte> Source, long Offset, int Length, ReadOnlyMemory<byte> Command);
+}

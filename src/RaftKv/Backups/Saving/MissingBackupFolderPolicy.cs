@@ -1,0 +1,54 @@
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Decides whether a backup folder that has lost all its files is an outage, or needs a new chain. An unmounted share looks like a deleted folder,
+/// so only time can tell them apart. A new chain gives up the unsaved revisions, and an erasure would then no longer wait for them.
+/// </summary>
+/// <remarks>Outlives a term, so that elections do not restart the wait. Only one backup round uses it at a time.</remarks>
+internal sealed class MissingBackupFolderPolicy(BackupSettings settings, TimeProvider time)
+{
+    // The next leader recognizes the outage by this text in the recorded failure.
+    private const string OutageMessagePrefix = "The backup folder is missing or empty.";
+
+    // Limits the time without backups if the timeout is long.
+    private const int OutageBackupIntervalsMax = 30;
+    private const int RetriesPerOutageMin = 3;
+
+    private readonly TimeSpan _outageDurationMax = TimeSpan.FromTicks(
+        Math.Min(settings.Timeout.Ticks, OutageBackupIntervalsMax * settings.Interval.Ticks));
+    private bool _hasSeenBackups;
+
+    // The last good backup identifies an outage, because the folder may have returned while another member was the leader.
+    private (DateTimeOffset? LastGoodTime, long Since)? _outage;
+
+    /// <summary>Whether to look for a missing folder again, so that a long backup interval does not prolong the outage.</summary>
+    public bool IsRetryDue(BackupState state, TimeSpan sinceLastRound) =>
+        IsOutageRecorded(state) && sinceLastRound >= _outageDurationMax / RetriesPerOutageMin;
+
+    /// <summary>Checks a listing of the target before it is compared with the recorded chain.</summary>
+    /// <exception cref="IOException">The folder may still return, so the chain must be kept.</exception>
+    public void ThrowIfOutage(IReadOnlyList<string> names, BackupState state, bool isErasurePending, bool isFinalRound)
+    {
+        if (settings.Target is not FolderBackupTarget)
+            return;
+        if (names.Any(static name => BackupFileName.Parse(name) is not null))
+        {
+            (_hasSeenBackups, _outage) = (true, null);
+            return;
+        }
+
+        // A folder that this member has never seen may be a new or a local one, and a final round has no later chance to save. In both cases a new
+        // chain begins immediately, unless that would release an erasure.
+        bool hasDisappeared = _hasSeenBackups || IsOutageRecorded(state);
+        bool shouldWait = isErasurePending || (hasDisappeared && !isFinalRound);
+        if (state.LastFullBackup is null || !shouldWait)
+            return;
+        if (_outage is not { } outage || outage.LastGoodTime != state.LastSuccessTime)
+            _outage = outage = (state.LastSuccessTime, time.GetTimestamp());
+        if (time.GetElapsedTime(outage.Since) < _outageDurationMax)
+            throw new IOException(
+                $"{OutageMessagePrefix} Mount {settings.Target} or move it back. After {_outageDurationMax}, a new full backup is saved there.");
+    }
+
+    private static bool IsOutageRecorded(BackupState state) => state.Failure?.StartsWith(OutageMessagePrefix, StringComparison.Ordinal) == true;
+}

@@ -1,9 +1,0 @@
-namespace RaftKv.Coordination;
-
-/// <summary>Compares the wall clocks of replicas for jobs and queues, so that one wrong clock makes nothing due early.</summary>
-internal static class MajorityClock
-{
-    /// <summary>Returns the latest time that more than half of the clocks have reached.</summary>
-    public static DateTimeOffset MajorityTime(IReadOnlyCollection<DateTimeOffset> clockTimes) =>
-        clockTimes.Order().ElementAt((clockTimes.Count - 1) / 2);
-}

@@ -1,0 +1,224 @@
+using System.Runtime.ExceptionServices;
+using RaftKv.Transactions;
+using RaftKv.Watch;
+
+namespace RaftKv.Coordination;
+
+/// <summary>A local copy of the front of a queue. It reads each key once, and then follows a watch. Only the dispatcher's loop uses it.</summary>
+/// <remarks>
+/// The copy may be out of date, because every claim is conditional. It must not miss an item, so an item is dropped only on evidence that it is gone
+/// or has a claim. The watch then reports the deletion of that claim.
+/// </remarks>
+internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, Action wakeDispatcher, Action<WatchEvent> onConsumerChanged)
+    : IDisposable
+{
+    private const int PageSizeMin = 16;
+    private const int PageSizeMax = 512;
+
+    // Beyond this many ready items, new items are not kept, and are read when they are needed.
+    private const int ReadyItemsMax = 2048;
+
+    // The items that consumers of earlier releases hold. Their completions can leave records behind.
+    private readonly HashSet<string> _itemsHeldByLegacyConsumers = [];
+    private readonly Dictionary<string, ItemChangeFlags> _changes = [];
+    private BufferedQueueWatcher? _watch;
+    private int _pageSize = PageSizeMin;
+
+    // The index has every ready item whose ID sorts before this one.
+    private string _firstUnreadId = QueueKeyLayout.KeyFolder.IdRangeStart;
+
+    [Flags]
+    private enum ItemChangeFlags
+    {
+        ItemPut = 1,
+        ItemDeleted = 2,
+        ClaimPut = 4,
+        ClaimDeleted = 8,
+    }
+
+    public QueueItemIndex Index { get; private set; } = new();
+
+    /// <summary>The copy has every change up to this revision. It is 0 until the queue is read.</summary>
+    public long SyncedRevision { get; private set; }
+
+    public bool IsQueuePaused { get; private set; }
+
+    /// <summary>Discards the copy. The next search reads the queue again.</summary>
+    public void Reset()
+    {
+        _watch?.Dispose();
+        (_watch, Index, SyncedRevision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
+        _itemsHeldByLegacyConsumers.Clear();
+    }
+
+    public void Dispose() => Reset();
+
+    /// <summary>Applies the changes that the watch has reported.</summary>
+    public void ApplyWatchedChanges()
+    {
+        while (_watch?.DequeueBatch() is { } batch)
+        {
+            foreach (WatchEvent change in batch.Events)
+            {
+                if (change.Revision != SyncedRevision)
+                    ApplyRevisionChanges();
+                SyncedRevision = change.Revision;
+                RecordChange(change);
+            }
+            ApplyRevisionChanges();
+        }
+        if (_watch is { HasEnded: true } || Index.IsNextDelayedItemEvicted)
+        {
+            Exception? failure = _watch?.Failure;
+            Reset();
+            if (failure is not null)
+                ExceptionDispatchInfo.Throw(failure);
+        }
+    }
+
+    /// <summary>Returns the first ready items that a filter accepts, with their attempts.</summary>
+    public async ValueTask<List<ReadyQueueItem>> FindReadyItemsAsync(int count, int batchMax, Func<ReadyQueueItem, bool>? accepts)
+    {
+        while (true)
+        {
+            List<ReadyQueueItem> readyItems = [];
+            foreach (ReadyQueueItem item in Index.ReadyItems)
+            {
+                if (readyItems.Count == count || string.CompareOrdinal(item.SortKey, _firstUnreadId) >= 0)
+                    break;
+                if (accepts?.Invoke(item) != false)
+                    readyItems.Add(item);
+            }
+            if (readyItems.Exists(static item => item.Attempts is null))
+                await ReadAttemptRecordsAsync([.. Index.ReadyItems.Where(static item => item.Attempts is null).Take(batchMax)]).InPlace();
+            else if (readyItems.Count < count && _firstUnreadId != QueueKeyLayout.KeyFolder.IdRangeEnd)
+                await ReadPageAsync().InPlace();
+            else
+                return readyItems;
+        }
+    }
+
+    private void RecordChange(WatchEvent change)
+    {
+        if (keys.Items.FindId(change.Key.Span) is { } itemId)
+        {
+            if (change.Current is null or { Version: 1 })
+                _changes[itemId] =
+                    _changes.GetValueOrDefault(itemId) | (change.Current is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut);
+        }
+        else if (keys.Claims.FindId(change.Key.Span) is { } claimedId)
+        {
+            _changes[claimedId] =
+                _changes.GetValueOrDefault(claimedId) | (change.Current is null ? ItemChangeFlags.ClaimDeleted : ItemChangeFlags.ClaimPut);
+            if (change.Current is { } claim)
+                RecordClaim(claimedId, claim);
+        }
+        else if (change.Key.Span.SequenceEqual(keys.PausedKey.Start.Span))
+        {
+            IsQueuePaused = change.Current is not null;
+        }
+        else
+        {
+            onConsumerChanged(change);
+        }
+    }
+
+    private void RecordClaim(string id, KeyValue claim)
+    {
+        Index.Remove(id);
+        if (DelayedItem.FromClaim(id, claim) is { } delayedItem)
+            Index.Set(delayedItem);
+        else if (claim.Value.IsEmpty && QueueItemClaimRecord.Read(claim).State == QueueItemState.Running)
+            _itemsHeldByLegacyConsumers.Add(id);
+    }
+
+    // The changes of one revision are judged together. A deleted claim, for example, makes an item ready unless the item was deleted too.
+    private void ApplyRevisionChanges()
+    {
+        foreach ((string id, ItemChangeFlags changes) in _changes)
+        {
+            if ((changes & ItemChangeFlags.ClaimPut) != 0)
+                continue;
+            Index.Remove(id);
+            bool hadLegacyClaim = _itemsHeldByLegacyConsumers.Remove(id);
+            if (string.CompareOrdinal(id, _firstUnreadId) >= 0
+                || (changes == (ItemChangeFlags.ItemDeleted | ItemChangeFlags.ClaimDeleted) && !hadLegacyClaim))
+                continue;
+            if (changes != ItemChangeFlags.ItemPut)
+                Index.Set(new ReadyQueueItem(id, Attempts: null));
+            else if (Index.ReadyItems.Count < ReadyItemsMax)
+                Index.Set(ReadyQueueItem.NeverDelivered(id));
+            else
+                _firstUnreadId = id;
+        }
+        _changes.Clear();
+    }
+
+    private async ValueTask ReadPageAsync()
+    {
+        QueueKeyLayout.KeyFolder[] folders = [keys.Items, keys.Claims, keys.Attempts];
+        IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
+            folder.Between(_firstUnreadId, QueueKeyLayout.KeyFolder.IdRangeEnd),
+            new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
+        TransactionResult readResult = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.PausedKey)])).InPlace();
+        RangeResult[] pages = [.. readResult.Results.Cast<RangeResult>()];
+        // Before this ID, the pages have all keys of every item.
+        string endId = folders.Zip(
+            pages, static (folder, page) => page.More ? QueueKeyLayout.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeyLayout.KeyFolder.IdRangeEnd)
+            .Min(StringComparer.Ordinal)!;
+        HashSet<string> itemIds = [.. pages[0].Items.Select(keys.Items.IdOf)];
+        Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keys.Claims.IdOf);
+        HashSet<string> attemptRecordIds = [.. pages[2].Items.Select(keys.Attempts.IdOf)];
+        foreach (string id in itemIds.Union(claims.Keys).Union(attemptRecordIds.Select(QueueKeyLayout.ItemIdOf)))
+        {
+            if (string.CompareOrdinal(id, endId) >= 0 || !QueueItemIdCodec.IsValid(id))
+                continue;
+            if (itemIds.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
+                RecordClaim(id, claim);
+            else if (itemIds.Contains(id) && !attemptRecordIds.Contains(id) && !attemptRecordIds.Contains(id + QueueKeyLayout.DueDateKeySuffix))
+                Index.Set(ReadyQueueItem.NeverDelivered(id));
+            else
+                Index.Set(new ReadyQueueItem(id, Attempts: null));
+        }
+        (_firstUnreadId, _pageSize) = (endId, Math.Min(2 * _pageSize, PageSizeMax));
+        if (_watch is null)
+            (SyncedRevision, IsQueuePaused, _watch) =
+                (readResult.Revision, pages[3].Count > 0, new BufferedQueueWatcher(store, keys.WatchedRange, readResult.Revision, wakeDispatcher));
+    }
+
+    // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
+    private async ValueTask ReadAttemptRecordsAsync(ReadyQueueItem[] unreadItems)
+    {
+        RangeOptions countOnlyOptions = new() { CountOnly = true };
+        Operation[] reads = [.. unreadItems.SelectMany(item => (Operation[])
+        [
+            Operation.Range(keys.Items.SingleKeyRange(item.Id), countOnlyOptions), Operation.Range(keys.Claims.SingleKeyRange(item.Id)),
+            Operation.Range(keys.AttemptRecordRange(item.Id)),
+        ])];
+        TransactionResult readResult = await store.TransactAsync(Transaction.Always(reads)).InPlace();
+        List<Operation> cleanupOperations = [];
+        foreach (((string id, _, _), RangeResult[] rangeResults) in unreadItems.Zip(readResult.Results.Cast<RangeResult>().Chunk(3)))
+        {
+            Index.Remove(id);
+            KeyValue? record = rangeResults[2].Items.FirstOrDefault(pair => keys.Attempts.IdOf(pair) == id);
+            if (rangeResults[0].Count == 0)
+            {
+                if (rangeResults[1].Count + rangeResults[2].Count > 0)
+                {
+                    cleanupOperations.Add(
+                        Operation.Nested(
+                            Transaction.When(Compare.Version(keys.Items.SingleKeyRange(id)).Equal(0)).Then(keys.OperationsToRemoveItem(id))));
+                }
+            }
+            else if (rangeResults[1].Items is [var claim])
+                RecordClaim(id, claim);
+            else if (rangeResults[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeyLayout.DueDateKeySuffix)
+                && QueueItemIdCodec.DueTimeOf(id) is { } due)
+                Index.Set(new DelayedItem(id, due));
+            else
+                Index.Set(new ReadyQueueItem(id, DeliveryAttemptRecord.Read(record), record?.ModRevision ?? 0));
+        }
+        if (cleanupOperations.Count > 0)
+            await store.TryCommitAsync(Transaction.Always(cleanupOperations)).InPlace();
+    }
+}

@@ -1,0 +1,175 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Claims one item for each of several consumers in one transaction. Only the dispatcher's loop uses it.</summary>
+/// <remarks>
+/// Other processes compete for the same items. So each of n consumers has alternatives: if item i is taken, the transaction tries i + n, and so on.
+/// The consumers thereby get the first items that are still ready, without another round trip.
+/// </remarks>
+internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keys, QueueHeadView view, QueueHandlerPolicy? policy)
+{
+    private const int CandidatesPerConsumerMax = 8;
+
+    // Leases without a key, which are kept while consumers wait, so that a new item needs no grant.
+    private readonly List<HeldLease> _spareLeases = [];
+    private readonly string _replicaName = policy?.ReplicaName ?? (UnderlyingStoreAccessor.EmbeddedStoreOf(context.Store) is { } member
+        ? $"member {member.Status.NodeId.Value}"
+        : $"{Environment.MachineName}/{Environment.ProcessId}");
+
+    private bool _needsNewLeases;
+
+    /// <summary>How many items each consumer should try. It follows the competition that the last transactions have met.</summary>
+    public int CandidatesPerConsumer { get; private set; } = 1;
+
+    /// <summary>Whether the last transaction has lost every item to other processes, although it had the most alternatives.</summary>
+    public bool IsHighlyContended { get; private set; }
+
+    public async ValueTask ReserveLeasesAsync(int consumerCount, TimeSpan timeToLive)
+    {
+        if (_spareLeases.Exists(
+            lease => lease.TimeToLive != timeToLive || !lease.IsSurelyUnexpired || lease.InternalLostToken.IsCancellationRequested))
+            ReturnLeasesToPool();
+        if (_spareLeases.Count < consumerCount)
+            await Task.WhenAll(Enumerable.Range(0, consumerCount - _spareLeases.Count).Select(_ => AddLeaseAsync(timeToLive))).InPlace();
+    }
+
+    public void ReturnLeasesToPool()
+    {
+        foreach (HeldLease lease in _spareLeases)
+            _ = lease.InternalLostToken.IsCancellationRequested
+                ? context.LeasePool.DiscardAndRevokeAsync(lease).AsTask()
+                : context.LeasePool.ReturnAsync(lease).AsTask();
+        _spareLeases.Clear();
+    }
+
+    /// <summary>Makes an item a dead letter, because a consumer has lost it in its last attempt.</summary>
+    public async ValueTask DeadLetterAsync(ReadyQueueItem item)
+    {
+        DeliveryAttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? DeliveryAttemptRecord.UnfinishedAttemptReason);
+        Transaction change = new(ItemStillReadyConditions(item), keys.DeadLetterOperations(item.Id, record, context.Now), []);
+        if (await context.Store.TryCommitAsync(change).InPlace() is null or { Succeeded: true })
+            policy?.OnDeadLettered(item.Id, record);
+        view.Index.Set(new ReadyQueueItem(item.Id, Attempts: null));
+    }
+
+    /// <param name="items">The items to try, at least one for each consumer.</param>
+    /// <param name="consumerCount">The number of consumers. Their leases must have been reserved.</param>
+    /// <param name="keyToDelete">A key that is deleted if the last consumer gets an item.</param>
+    /// <returns>The claims in queue order, or null if the queue is paused.</returns>
+    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyQueueItem> items, int consumerCount, ConsumerPresenceKey? keyToDelete)
+    {
+        DateTimeOffset now = context.Now;
+        byte[] value = new QueueItemClaimRecord(
+            QueueItemState.Running, now, now + (policy?.AttemptTimeout ?? QueueHandlerPolicy.AttemptOverdueThreshold), _replicaName).Encode();
+        Operation[] claimChains = new Operation[consumerCount];
+        for (int i = 0; i < consumerCount; i++)
+        {
+            claimChains[i] = BuildClaim(
+                i, new PutOptions { Lease = _spareLeases[i].Id }, i == consumerCount - 1 && keyToDelete is not null
+                    ? [keyToDelete.DeleteOperation]
+                    : []);
+        }
+        (int Index, long Revision)[] outcomes;
+        try
+        {
+            // The transaction cannot be canceled, because that could count an attempt that nobody makes.
+            Transaction claimTransaction = new([Compare.Version(keys.PausedKey).Equal(0)], claimChains, []);
+            TransactionResult? result = await context.Store.TryCommitAsync(claimTransaction).InPlace();
+            if (result is { Succeeded: false })
+                return null;
+            outcomes = result is null ? await RecoverClaimOutcomesAsync(items, consumerCount).InPlace() : ClaimOutcomesOf(result, consumerCount);
+        }
+        catch (Exception error) when (error is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
+        {
+            // Revoking the leases releases the items, even if the transaction is applied later.
+            Task revokeTask = Task.WhenAll(_spareLeases.Select(lease => context.LeasePool.DiscardAndRevokeAsync(lease).AsTask()));
+            _spareLeases.Clear();
+            await revokeTask.InPlace();
+            _needsNewLeases = true;
+            if (error is RaftKvException { Error: RaftKvError.LeaseNotFound })
+                return [];
+            throw;
+        }
+        if (keyToDelete is not null && outcomes[^1].Index < items.Count)
+            _ = keyToDelete.ReturnLeaseToPoolAsync().AsTask();
+        return CollectClaims(items, outcomes);
+
+        // The attempt is counted together with the claim, so it counts even if the consumer crashes.
+        Operation BuildClaim(int index, PutOptions putOptions, Operation[] extraOperations)
+        {
+            (string id, DeliveryAttemptRecord previousAttempts) = (items[index].Id, items[index].Attempts!.Value);
+            Operation[] claimWrites =
+                [Operation.Put(keys.Claims.Key(id), value, putOptions), Operation.Put(
+                    keys.Attempts.Key(id), previousAttempts.ForNextAttempt().Encode()), .. extraOperations];
+            return Operation.Nested(
+                new(ItemStillReadyConditions(items[index]), claimWrites, index + consumerCount < items.Count
+                    ? [BuildClaim(index + consumerCount, putOptions, extraOperations)]
+                    : []));
+        }
+    }
+
+    // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
+    private static (int Index, long Revision)[] ClaimOutcomesOf(TransactionResult result, int consumerCount) =>
+        [.. result.Results.Select((chain, index) =>
+    {
+        for (OperationResult? attemptResult = chain; attemptResult is TransactionResult { Succeeded: false } lostClaim; attemptResult =
+            lostClaim.Results.SingleOrDefault())
+            index += consumerCount;
+        return (index, result.Revision);
+    })];
+
+    // After a lost response, the leases show which claims belong to this process.
+    private async ValueTask<(int Index, long Revision)[]> RecoverClaimOutcomesAsync(List<ReadyQueueItem> items, int consumerCount)
+    {
+        KeyValue?[] claims = await Task.WhenAll(items.Select(item => context.Store.GetAsync(keys.Claims.Key(item.Id)).AsTask())).InPlace();
+        view.Reset();
+        return [.. _spareLeases.Take(consumerCount).Select(lease => Array.FindIndex(claims, claim => claim?.Lease == lease.Id))
+            .Select(index => index < 0 ? (items.Count, 0) : (index, claims[index]!.CreateRevision))];
+    }
+
+    private List<ClaimedItem> CollectClaims(List<ReadyQueueItem> items, (int Index, long Revision)[] outcomes)
+    {
+        (int consumerCount, int candidatesNeeded) = (outcomes.Length, 1);
+        List<ClaimedItem> claimedItems = new(consumerCount);
+        for (int i = consumerCount - 1; i >= 0; i--)
+        {
+            (int index, long revision) = outcomes[i];
+            for (int lostIndex = i; lostIndex < Math.Min(index, items.Count); lostIndex += consumerCount)
+                DropCandidate(items[lostIndex]);
+            candidatesNeeded = Math.Max(candidatesNeeded, index < items.Count ? (index / consumerCount) + 1 : 2 * (index / consumerCount));
+            if (index >= items.Count)
+                continue;
+            view.Index.Remove(items[index].Id);
+            claimedItems.Add(
+                new(items[index], new WaitQueueEntry(context.Store, context.LeasePool, _spareLeases[i], keys.Claims.Key(items[index].Id), revision)));
+            _spareLeases.RemoveAt(i);
+        }
+        (IsHighlyContended, _needsNewLeases) = (claimedItems.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);
+        CandidatesPerConsumer = Math.Min(CandidatesPerConsumerMax, Math.Max(candidatesNeeded, CandidatesPerConsumer - 1));
+        claimedItems.Sort(static (left, right) => ReadyQueueItem.SortKeyComparer.Compare(left.Item, right.Item));
+        return claimedItems;
+    }
+
+    // The watch does not cover attempt records. So an item that has one is read again, in case only that record has changed.
+    private void DropCandidate(ReadyQueueItem item)
+    {
+        view.Index.Remove(item.Id);
+        if (item.AttemptRecordRevision != 0)
+            view.Index.Set(new ReadyQueueItem(item.Id, Attempts: null));
+    }
+
+    private Compare[] ItemStillReadyConditions(ReadyQueueItem item) =>
+    [
+        Compare.Version(keys.Claims.SingleKeyRange(item.Id)).Equal(0),
+        Compare.Version(keys.Items.SingleKeyRange(item.Id)).NotEqual(0),
+        Compare.ModRevision(keys.Attempts.SingleKeyRange(item.Id)).Equal(item.AttemptRecordRevision),
+    ];
+
+    private async Task AddLeaseAsync(TimeSpan timeToLive)
+    {
+        HeldLease lease = await context.LeasePool.ReuseOrGrantAsync(timeToLive, _needsNewLeases, CancellationToken.None).InPlace();
+        lock (_spareLeases)
+            _spareLeases.Add(lease);
+    }
+}

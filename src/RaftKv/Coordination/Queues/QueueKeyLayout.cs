@@ -1,0 +1,138 @@
+using System.Text;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>The keys of one queue (docs/format.md).</summary>
+/// <remarks>
+/// An item is ready unless it has a claim. A claim has a consumer's lease while the item is being processed, a time to live while the item is
+/// delayed, and no expiry while the item is a dead letter. Consumers of earlier releases know only items and claims, and so respect all three states.
+/// </remarks>
+internal sealed class QueueKeyLayout
+{
+    /// <summary>The prefix under which each queue has an empty key, so that operators can list queues. A queue's own keys may be anywhere.</summary>
+    public const string QueueListPrefix = "raftkv/queues/";
+
+    /// <summary>The note that keeps an item from being delivered before the date in its ID, even if its claim has expired.</summary>
+    public const string DueDateKeySuffix = ".date";
+
+    /// <summary>The note with the producer's trace context.</summary>
+    public const string TraceContextKeySuffix = ".trace";
+
+    /// <summary>The note with the IDs of the handlers that cannot read an item.</summary>
+    public const string UnreadableByHandlersKeySuffix = ".unreadable";
+
+    private static readonly TimeSpan DelayMax = TimeSpan.FromDays(36_525);
+
+    /// <exception cref="ArgumentException">The name is empty.</exception>
+    public QueueKeyLayout(string name)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        Name = name;
+        (Items, Claims) = (new KeyFolder($"{name}/items/"), new KeyFolder($"{name}/taken/"));
+        (Attempts, DeadLetters) = (new KeyFolder($"{name}/attempts/"), new KeyFolder($"{name}/dead/"));
+    }
+
+    public string Name { get; }
+
+    public KeyFolder Items { get; }
+
+    public KeyFolder Claims { get; }
+
+    /// <summary>The <see cref="DeliveryAttemptRecord"/> of each item that was delivered and is not a dead letter.</summary>
+    /// <remarks>An item's notes are here too, under its ID and an ending. Earlier releases ignore them, and one range deletes them all.</remarks>
+    public KeyFolder Attempts { get; }
+
+    /// <summary>The final <see cref="DeliveryAttemptRecord"/> of each dead letter.</summary>
+    public KeyFolder DeadLetters { get; }
+
+    /// <summary>A key for each replica that has a hosted handler, whether it is busy or not.</summary>
+    public KeyFolder HandlerPresenceKeys => field ??= new KeyFolder($"{Name}/queue-consumers/handlers/");
+
+    /// <summary>A key for each process that waits for an item.</summary>
+    public KeyFolder WaitingProcessKeys => field ??= new KeyFolder($"{Name}/queue-consumers/waiting/");
+
+    /// <summary>Both <see cref="HandlerPresenceKeys"/> and <see cref="WaitingProcessKeys"/>.</summary>
+    public KeyRange ConsumersRange => KeyRange.Prefix($"{Name}/queue-consumers/");
+
+    /// <summary>The key that exists while the queue is paused.</summary>
+    public KeyRange PausedKey => field ??= KeyRange.Single($"{Name}/queue-paused");
+
+    /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
+    public KeyRange WatchedRange => KeyRange.Between(Items.AllKeys.Start, Claims.AllKeys.End!.Value);
+
+    /// <summary>The waiting consumers of earlier releases.</summary>
+    public KeyRange LegacyConsumersRange => KeyRange.Prefix($"{Name}/takers/");
+
+    /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
+    public static string ItemIdOf(string name) =>
+        name.LastIndexOf('.') is > 0 and var dotIndex
+            && name.AsSpan(dotIndex) is DueDateKeySuffix or TraceContextKeySuffix or UnreadableByHandlersKeySuffix
+            && QueueItemIdCodec.IsValid(name[..dotIndex])
+            ? name[..dotIndex]
+            : name;
+
+    public static void ValidateDelay(TimeSpan delay)
+    {
+        if (delay < TimeSpan.Zero || delay > DelayMax)
+            throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange, $"The delay is {delay}, but must be between zero and 100 years.");
+    }
+
+    /// <summary>Hides an item from all consumers until the delay has passed. This replaces a consumer's claim.</summary>
+    public Operation OperationToDelayItem(string id, DateTimeOffset now, TimeSpan delay) =>
+        Operation.Put(
+            Claims.Key(id), new QueueItemClaimRecord(QueueItemState.Delayed, now, now + delay).Encode(), new PutOptions { TimeToLive = delay });
+
+    public Operation[] OperationsToEndDelay(string id) => [Claims.CreateDeleteOperation(id), Attempts.CreateDeleteOperation(id + DueDateKeySuffix)];
+
+    /// <summary>Makes an item a dead letter. Its value stays where it is, so this works for an item of any size.</summary>
+    public Operation[] DeadLetterOperations(string id, DeliveryAttemptRecord record, DateTimeOffset now)
+    {
+        Operation claimPut = Operation.Put(Claims.Key(id), new QueueItemClaimRecord(QueueItemState.Dead, now).Encode());
+        return [claimPut, Operation.Put(DeadLetters.Key(id), record.Encode()), DeleteAttemptRecordsOperation(id)];
+    }
+
+    /// <summary>An item's attempt record and notes. The slash is the character after the dot.</summary>
+    public KeyRange AttemptRecordRange(string id) => Attempts.Between(id, id + '/');
+
+    public Operation DeleteAttemptRecordsOperation(string id) => Operation.Delete(AttemptRecordRange(id));
+
+    /// <summary>Deletes every key of an item.</summary>
+    public Operation[] OperationsToRemoveItem(string id) =>
+        [Items.CreateDeleteOperation(id), Claims.CreateDeleteOperation(id), DeleteAttemptRecordsOperation(id), DeadLetters.CreateDeleteOperation(id)];
+
+    /// <summary>A key prefix that is followed by item IDs.</summary>
+    /// <remarks>Key suffixes are decoded as Latin-1, which preserves the bytes and the order even of the application's own keys.</remarks>
+    internal sealed class KeyFolder(string prefix)
+    {
+        // Revisions stay below 10^16, so every ID begins with three zeros. Reading only that range skips nearly all of the application's own keys.
+        public const string IdRangeStart = "000";
+        public const string IdRangeEnd = "001";
+
+        private readonly byte[] _prefix = KeyRange.ToUtf8(prefix);
+
+        public KeyRange AllKeys => Between(IdRangeStart, IdRangeEnd);
+
+        public byte[] Key(string id)
+        {
+            byte[] key = new byte[_prefix.Length + id.Length];
+            _prefix.CopyTo(key, 0);
+            Encoding.Latin1.GetBytes(id, key.AsSpan(_prefix.Length));
+            return key;
+        }
+
+        /// <summary>Returns the ID in a key, or null if the key is not one that the queue has written to this folder.</summary>
+        public string? FindId(ReadOnlySpan<byte> key) =>
+            key.StartsWith(_prefix) && Encoding.Latin1.GetString(key[_prefix.Length..]) is var id && QueueItemIdCodec.IsValid(id) ? id : null;
+
+        public string KeyText(string id) => prefix + id;
+
+        public KeyRange SingleKeyRange(string id) => KeyRange.Single(Key(id));
+
+        public KeyRange Between(string fromId, string toId) => KeyRange.Between(Key(fromId), Key(toId));
+
+        public Operation CreateDeleteOperation(string id) => Operation.Delete(SingleKeyRange(id));
+
+        public string IdOf(KeyValue pair) => Encoding.Latin1.GetString(pair.Key.Span[_prefix.Length..]);
+    }
+}

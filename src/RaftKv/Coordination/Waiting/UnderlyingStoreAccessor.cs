@@ -1,0 +1,44 @@
+using RaftKv.Node;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Coordination;
+
+/// <summary>
+/// What lies behind an <see cref="IKeyValueStore"/> and its decorators: clocks, random numbers and the embedded member. A simulation replaces the
+/// clocks and numbers with virtual ones.
+/// </summary>
+internal static class UnderlyingStoreAccessor
+{
+    // Bounded, because a decorator might return itself.
+    private const int DecoratorDepthMax = 100;
+
+    /// <summary>Returns the store behind all decorators. Requests must not be sent to it, because they would bypass the decorators.</summary>
+    public static IKeyValueStore UnwrapDecorators(IKeyValueStore store)
+    {
+        for (int depth = 0; store is IKeyValueStoreDecorator { InnerStore: { } inner }; depth++)
+        {
+            store = depth < DecoratorDepthMax
+                ? inner
+                : throw new InvalidOperationException(
+                    $"{store.GetType()}.InnerStore forms a cycle of decorators. InnerStore must return the wrapped store.");
+        }
+        return store;
+    }
+
+    /// <summary>The member in this process that serves the store's requests, or null if the store is remote.</summary>
+    public static KeyValueStore? EmbeddedStoreOf(IKeyValueStore store) => UnwrapDecorators(store) as KeyValueStore;
+
+    /// <summary>Whether a member in this process serves the store's requests.</summary>
+    public static bool IsEmbedded(IKeyValueStore store) => EmbeddedStoreOf(store) is not null;
+
+    /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
+    public static TimeProvider TimeProviderOf(IKeyValueStore store) =>
+        EmbeddedStoreOf(store)?.TimeProvider ?? (UnwrapDecorators(store) as IRemoteStore)?.TimeProvider ?? ContinuousClock.Instance;
+
+    /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
+    public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseClock;
+
+    /// <summary>Generates a random number for use as a unique ID.</summary>
+    public static long NextRandom(IKeyValueStore store) =>
+        EmbeddedStoreOf(store)?.NextRandom() ?? Scheduler.FromTimeProvider(TimeProviderOf(store)).NextRandom();
+}

@@ -1,0 +1,139 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography.X509Certificates;
+using RaftKv.Calls;
+using RaftKv.Node;
+using RaftKv.Node.Transport;
+using RaftKv.Storage;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>Collects this member's diagnostic data.</summary>
+/// <param name="node">The member.</param>
+/// <param name="machine">The member's state machine.</param>
+/// <param name="reader">Reads the store.</param>
+/// <param name="options">The store's options.</param>
+/// <param name="snapshot">Returns the member's status.</param>
+/// <param name="addFacts">Adds the facts of higher-level components. It must not read files.</param>
+/// <param name="getBackupStatus">Returns the backup status.</param>
+internal sealed class MemberFactsCollector(
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Func<KeyValueStoreStatus> snapshot,
+    Action<MemberFacts> addFacts, Func<BackupStatus?> getBackupStatus)
+{
+    /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
+    public const int ListedItemsMax = 256;
+
+    private readonly DiskUsageMeter _diskUsageMeter = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
+
+    /// <summary>Additional certificates to monitor, by purpose. The certificates for connections between members are always monitored.</summary>
+    public ConcurrentDictionary<string, Func<X509Certificate2Collection>> CertificateSourcesByPurpose { get; } = new();
+
+    /// <summary>Returns the facts that are available without reading any file.</summary>
+    public MemberFacts CollectWithoutDiskAccess()
+    {
+        KeyValueStoreStatus storeStatus = snapshot();
+        RaftNodeStatus status = storeStatus.NodeStatus!;
+        MemberFacts facts = new()
+        {
+            Id = status.NodeId.Value,
+            Host = Environment.MachineName,
+            Zone = options.Zone,
+            Process = Environment.ProcessId,
+            Time = TimeProvider.System.GetUtcNow(),
+            Term = status.Raft.Term.Value,
+            Leader = status.StopReason is null ? storeStatus.Leader?.Value : null,
+            LastTerm = status.Raft.Last.Term.Value,
+            LastIndex = status.Raft.Last.Index.Value,
+            Committed = status.Raft.Commit.Value,
+            Applied = status.Applied.Value,
+            Revision = storeStatus.Revision,
+            CompactedRevision = storeStatus.CompactedRevision,
+            StoreBytes = storeStatus.StoreBytes,
+            StoreBytesUsed = storeStatus.StoreBytesUsed,
+            HistoryWarning = storeStatus.HistoryWarning,
+            Conflict = storeStatus.Conflict,
+            QuotaBytes = Machine.StoreSpaceMonitor.QuotaOf(options.StoreBytesMax),
+            VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
+            MemoryBytes = Environment.WorkingSet,
+            Fault = status.StopReason?.Message,
+            IsRebuilding = status.IsRebuilding,
+            IsRepairing = status.IsRepairing,
+            Health = status.Health is { } health
+                ? new HealthFacts(health.FailuresTolerated, [.. health.Absent.Take(ListedItemsMax).Select(static id => id.Value)], health.Activity)
+                : null,
+            Peers =
+            [
+                .. node.Members.List().Where(static member => member is { Match: not null, Lag: not null }).Take(ListedItemsMax)
+                    .Select(static member => new PeerFacts(member.NodeId.Value, member.Match!.Value.Value, member.Lag!.Value)),
+            ],
+            Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
+        };
+        addFacts(facts);
+        return facts;
+    }
+
+    /// <summary>Returns all facts, including those that need disk access.</summary>
+    /// <param name="hashRevision">The revision up to which the history is hashed; 0 for no hash.</param>
+    public MemberFacts CollectAll(long hashRevision)
+    {
+        MemberFacts facts = CollectWithoutDiskAccess();
+        (facts.DirectoryBytes, facts.FreeBytes) = _diskUsageMeter.Measure();
+        AddCertificates(facts);
+        if (getBackupStatus() is { } backup)
+            facts.Backup = new(backup.IsOverdue, backup.LastGood is null ? null : backup.Age.TotalSeconds, backup.Revision, backup.Failure);
+        if (hashRevision > 0)
+            AddHash(facts, hashRevision);
+        return facts;
+    }
+
+    private void AddHash(MemberFacts facts, long revision)
+    {
+        try
+        {
+            long memoryBytes = options.DivideMemoryBudget().AnswerBytes;
+            facts.Hash = reader.Read(snapshot =>
+                snapshot.TryHash(
+                    revision, Machine.TransientValueRuleRecords.Read(snapshot), memoryBytes, out uint hash) == Storage.Mvcc.RevisionStatus.Ok
+                    ? new HashFacts(snapshot.CompactedRevision, revision, hash)
+                    : null);
+        }
+        catch (RaftKvException e)
+        {
+            // Any other failure means that the member is stopping or its store is being replaced. The other facts already show that.
+            facts.Damage = (e.InnerException as StorageException)?.Message;
+        }
+    }
+
+    [SuppressMessage("Design", "CA1031", Justification = "The sources are the application's code, and what they throw is a fact.")]
+    private void AddCertificates(MemberFacts facts)
+    {
+        List<CertificateFacts> certificateFacts = [];
+        try
+        {
+            if (options.Certificates is { } certificateSource)
+            {
+                certificateFacts.AddRange(
+                    ChainOf(certificateSource.Current()).Concat(ChainOf(certificateSource.CurrentForDialing())).Select(
+                        certificate => Describe("members", certificate)));
+            }
+            foreach ((string purpose, Func<X509Certificate2Collection> getCertificates) in CertificateSourcesByPurpose)
+                certificateFacts.AddRange(getCertificates().Select(certificate => Describe(purpose, certificate)));
+        }
+        catch (Exception e)
+        {
+            facts.CertificateFailure = e.Message;
+        }
+        facts.Certificates = [.. certificateFacts.Distinct().OrderBy(static certificate => certificate.NotAfter).Take(16)];
+    }
+
+    // Includes only the root of this member's own chain, because an old root may stay trusted for a while after a renewal.
+    private static IEnumerable<X509Certificate2> ChainOf(TransportCertificates certificates)
+    {
+        X509Certificate2[] chain = [certificates.Certificate, .. certificates.Intermediates];
+        return chain.Concat(
+            certificates.TrustedRoots.Where(root => root.Subject == chain[^1].Issuer).OrderBy(static root => root.NotAfter).TakeLast(1));
+    }
+
+    private static CertificateFacts Describe(string purpose, X509Certificate2 certificate) =>
+        new(purpose, certificate.Subject, certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
+}

@@ -1,0 +1,30 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftKv.Raft;
+
+namespace RaftKv.Housekeeping;
+
+/// <summary>The store's log messages. Event IDs share one number space with the node's, and are never reused.</summary>
+internal static partial class StoreLogMessages
+{
+    public static ILogger CreateLogger(KeyValueStoreOptions options) =>
+        (ILogger?)options.LoggerFactory?.CreateLogger("RaftKv.KeyValueStore") ?? NullLogger.Instance;
+
+    [LoggerMessage(60, LogLevel.Error, "Node {Node} raised the alarm {Alarm}: the cluster rejects puts and new leases until it is cleared")]
+    public static partial void AlarmRaised(ILogger logger, NodeId node, AlarmKind alarm);
+
+    [LoggerMessage(61, LogLevel.Information, "Node {Node} cleared the alarm {Alarm}, because its cause is gone")]
+    public static partial void AlarmEnded(ILogger logger, NodeId node, AlarmKind alarm);
+
+    [LoggerMessage(62, LogLevel.Debug, "Node {Node} compacted the history before revision {Revision}")]
+    public static partial void Compacted(ILogger logger, NodeId node, long revision);
+
+    [LoggerMessage(63, LogLevel.Error, "Periodic work of the store failed and will be retried")]
+    public static partial void TimerFailed(ILogger logger, Exception failure);
+
+    [LoggerMessage(64, LogLevel.Warning, "Node {Node}: {Warning}")]
+    public static partial void HistoryLarge(ILogger logger, NodeId node, string warning);
+
+    [LoggerMessage(220, LogLevel.Information, "Node {Node}: an operator at {Remote} requested {Operation}")]
+    public static partial void OperatorAsks(ILogger logger, NodeId node, string remote, string operation);
+}

@@ -1,0 +1,117 @@
+using RaftKv.Commands;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Machine;
+
+/// <summary>The replicated state of a session: the last write of each slot. Slots are stored in blocks.</summary>
+internal sealed class DeduplicationSession(long id)
+{
+    private const int SlotsPerBlock = 64;
+
+    // The memory of a slot, excluding its response.
+    private const int SlotOverheadBytes = 48;
+
+    private readonly List<SessionSlot> _slots = [];
+
+    // The last log entry of each block. It is kept per block, so that the stored bytes do not depend on how entries were batched.
+    private readonly List<long> _lastUsedLogIndexByBlock = [];
+    private readonly List<int> _changedBlocks = [];
+
+    public long Id => id;
+
+    /// <summary>The last log entry that used the session.</summary>
+    public long LastUsedLogIndex { get; private set; }
+
+    /// <summary>The size of the kept responses, in bytes.</summary>
+    public long CachedResponseBytes { get; private set; }
+
+    /// <summary>The session's memory, in bytes. It is the same on every member.</summary>
+    public long SizeBytes => CachedResponseBytes + (_slots.Count * SlotOverheadBytes);
+
+    public int BlockCount => (_slots.Count + SlotsPerBlock - 1) / SlotsPerBlock;
+
+    public SessionSlot this[int slotIndex] => slotIndex < _slots.Count ? _slots[slotIndex] : default;
+
+    /// <summary>Records the last write of a slot. Returns true for the first change since <see cref="Save"/>.</summary>
+    public bool SetSlot(int slotIndex, in SessionSlot lastWrite, long logIndex)
+    {
+        while (_slots.Count <= slotIndex)
+            _slots.Add(default);
+        CachedResponseBytes += lastWrite.CachedResponseBytes - _slots[slotIndex].CachedResponseBytes;
+        _slots[slotIndex] = lastWrite;
+        LastUsedLogIndex = logIndex;
+        MarkUsed(slotIndex / SlotsPerBlock, logIndex);
+        return TryMarkBlockChanged(slotIndex / SlotsPerBlock) && _changedBlocks.Count == 1;
+    }
+
+    /// <summary>Drops the responses that contain keys or values. Returns true for the first change since <see cref="Save"/>.</summary>
+    public bool DropKeyValueResponses()
+    {
+        bool wasUnchanged = _changedBlocks.Count == 0;
+        for (int slotIndex = 0; slotIndex < _slots.Count; slotIndex++)
+        {
+            if (_slots[slotIndex].WithoutKeyValueResponse() is not { } slotWithoutResponse)
+                continue;
+            CachedResponseBytes -= _slots[slotIndex].CachedResponseBytes;
+            _slots[slotIndex] = slotWithoutResponse;
+            TryMarkBlockChanged(slotIndex / SlotsPerBlock);
+        }
+        return wasUnchanged && _changedBlocks.Count > 0;
+    }
+
+    /// <summary>Writes each changed block to the store as a blob.</summary>
+    /// <param name="transaction">The batch that changed them.</param>
+    /// <param name="writer">The writer, whose buffer is reused for each block.</param>
+    public void Save(MvccWriteTransaction transaction, FieldWriter writer)
+    {
+        foreach (int blockIndex in _changedBlocks)
+        {
+            writer.Reset();
+            WriteBlock(writer, blockIndex);
+            writer.BeginWritePass();
+            WriteBlock(writer, blockIndex);
+            transaction.PutBlob(BlobNames.Session(id, blockIndex), writer.DetachWrittenBytes().Span);
+        }
+        _changedBlocks.Clear();
+    }
+
+    /// <summary>Loads a stored block.</summary>
+    public void LoadBlock(int blockIndex, ReadOnlyMemory<byte> blob)
+    {
+        FieldReader reader = new(blob);
+        long logIndex = reader.ReadVarint(long.MaxValue);
+        LastUsedLogIndex = Math.Max(LastUsedLogIndex, logIndex);
+        MarkUsed(blockIndex, logIndex);
+        while (_slots.Count < blockIndex * SlotsPerBlock)
+            _slots.Add(default);
+        while (reader.RemainingBytes > 0)
+        {
+            _slots.Add(SessionSlot.Read(ref reader));
+            CachedResponseBytes += _slots[^1].CachedResponseBytes;
+        }
+        Invariant.Check(reader.IsFullyRead);
+    }
+
+    // Returns false if the block was already marked.
+    private bool TryMarkBlockChanged(int blockIndex)
+    {
+        int index = _changedBlocks.BinarySearch(blockIndex);
+        if (index < 0)
+            _changedBlocks.Insert(~index, blockIndex);
+        return index < 0;
+    }
+
+    private void MarkUsed(int blockIndex, long logIndex)
+    {
+        while (_lastUsedLogIndexByBlock.Count <= blockIndex)
+            _lastUsedLogIndexByBlock.Add(0);
+        _lastUsedLogIndexByBlock[blockIndex] = logIndex;
+    }
+
+    private void WriteBlock(FieldWriter writer, int blockIndex)
+    {
+        writer.WriteVarint(_lastUsedLogIndexByBlock[blockIndex]);
+        for (int slotIndex = blockIndex * SlotsPerBlock; slotIndex < Math.Min(_slots.Count, (blockIndex + 1) * SlotsPerBlock); slotIndex++)
+            _slots[slotIndex].Write(writer);
+    }
+}

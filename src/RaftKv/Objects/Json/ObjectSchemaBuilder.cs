@@ -1,0 +1,94 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftKv.Objects;
+
+/// <summary>Derives a build's <see cref="ObjectSchema"/> from its JSON metadata.</summary>
+/// <param name="options">Options that omit nothing.</param>
+/// <param name="defaultValueOmitter">The defaults of the properties that are passed in.</param>
+internal sealed class ObjectSchemaBuilder(JsonSerializerOptions options, JsonDefaultValueOmitter defaultValueOmitter)
+{
+    // Mutually referencing types have exponentially many paths. Beyond these limits, the deepest paths are left out of the schema.
+    private const int ShapesMax = 8192;
+    private const int DepthMax = 48;
+    private const int InitialValueLengthMax = 256;
+
+    private readonly Queue<(JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors)> _shapesToPopulate = new();
+    private int _shapeCount;
+
+    public ObjectSchema Build(JsonTypeInfo state, IEnumerable<(string Name, JsonTypeInfo Info)> commands)
+    {
+        ObjectSchema schema = new() { Name = state.Type.Name, State = CreateShape(state.Type, state, []) };
+        schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => CreateShape(command.Info.Type, state, []));
+        while (_shapeCount < ShapesMax && _shapesToPopulate.TryDequeue(out (JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors) pendingShape))
+            PopulateShape(pendingShape.Shape, pendingShape.Info, [.. pendingShape.Ancestors, pendingShape.Info.Type]);
+        return schema.ResolveRecursiveShapes();
+    }
+
+    private JsonShape CreateShape(Type declaredType, JsonTypeInfo declaringTypeInfo, Type[] ancestors, JsonConverter? converter = null)
+    {
+        _shapeCount++;
+        Type type = Nullable.GetUnderlyingType(declaredType) ?? declaredType;
+        JsonShape shape = new() { RejectsNull = type == declaredType && (type.IsPrimitive || type.IsEnum || type == typeof(decimal)) };
+        if (type.IsEnum)
+            shape.Names = Enum.GetNames(type).ToDictionary(static name => name, name => EnumJson(type, name, converter));
+        else if (converter is not null || !declaringTypeInfo.Options.TryGetTypeInfo(type, out JsonTypeInfo? info))
+            return shape;
+        else if (info.Kind == JsonTypeInfoKind.None)
+            shape.Type = type.Namespace == nameof(System) ? type.Name : null;
+        else if (Array.LastIndexOf(ancestors, type) is >= 0 and var ancestorIndex)
+            shape.Up = ancestors.Length - ancestorIndex;
+        else if (ancestors.Length < DepthMax)
+            _shapesToPopulate.Enqueue((shape, info, ancestors));
+        return shape;
+    }
+
+    private void PopulateShape(JsonShape shape, JsonTypeInfo info, Type[] ancestors)
+    {
+        if (info.Kind != JsonTypeInfoKind.Object)
+        {
+            shape.Items = CreateShape(info.ElementType!, info, ancestors);
+            shape.Keys = info.KeyType is { } key ? CreateShape(key, info, ancestors) : null;
+            return;
+        }
+        shape.Members = [];
+        foreach (JsonPropertyInfo property in info.Properties)
+        {
+            shape.IsOpen |= property.IsExtensionData;
+            if (!property.IsExtensionData)
+                shape.Members[property.Name] = DescribeMember(property, info, ancestors);
+        }
+        if (info.PolymorphismOptions is not { } polymorphism)
+            return;
+        (shape.Discriminator, shape.Derived) = (polymorphism.TypeDiscriminatorPropertyName, []);
+        foreach (JsonDerivedType derived in polymorphism.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null))
+            shape.Derived[$"{derived.TypeDiscriminator}"] = CreateShape(derived.DerivedType, info, ancestors);
+    }
+
+    private JsonShape DescribeMember(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, Type[] ancestors)
+    {
+        if (!JsonRoundTripValidator.RoundTrips(property, declaringTypeInfo))
+            return new JsonShape { IsComputed = true };
+        JsonShape shape = CreateShape(property.PropertyType, declaringTypeInfo, ancestors, property.CustomConverter);
+        shape.IsRequired = property.IsRequired;
+        if (defaultValueOmitter.Find(property) is not { } member
+            || ToJson(member.InitialValue, property.PropertyType, property.CustomConverter) is not { } json)
+            return shape;
+        shape.Initial = json.Length <= InitialValueLengthMax ? json : null;
+        shape.Omitted = member.IsOmitted && !defaultValueOmitter.IsDisabled ? json : null;
+        shape.LostInitializer = member.IsResetWhenMissing ? json : null;
+        shape.WasOmittedByOptions = member.WasOmittedByOptions;
+        return shape;
+    }
+
+    private string EnumJson(Type type, string name, JsonConverter? converter) => ToJson(Enum.Parse(type, name), type, converter) ?? $"\"{name}\"";
+
+    private string? ToJson(object? value, Type type, JsonConverter? converter) => JsonDefaultValueOmitter.InvokeOrNull(() =>
+    {
+        if (value is null)
+            return "null";
+        JsonSerializerOptions effectiveOptions = converter is null ? options : new JsonSerializerOptions(options) { Converters = { converter } };
+        return JsonSerializer.Serialize(value, effectiveOptions.GetTypeInfo(type));
+    });
+}

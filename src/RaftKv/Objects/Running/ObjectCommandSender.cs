@@ -1,0 +1,368 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Transactions;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Writes the commands of one replica to the store in call order. One write is in flight at a time, and batches the commands that arrived during the
+/// previous one. The store applies each write once, even if it is retried.
+/// </summary>
+internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, ObjectKeyLayout keys, ReplicaRoster roster)
+{
+    private const int EntryBytesTarget = 128 * 1024;
+    private const int LengthPrefixBytesMax = 4;
+
+    // The bytes that the condition on the declarations adds to a request.
+    private const int DeclarationConditionBytesMax = 192;
+    private const int AttemptsMax = 16;
+
+    // Calls beyond these limits are rejected as busy.
+    private const int PendingCallsMax = 65_536;
+    private const long PendingBytesMax = 32 * 1024 * 1024;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<PendingObjectCall<TState>> _queuedCalls = new();
+    private readonly SortedDictionary<long, SentEntry> _sentEntries = [];
+    private long _lastEntryId = roster.ReplicaId;
+    private int _pendingCallCount;
+    private long _pendingBytes;
+    private SentEntry? _applyingEntry;
+    private bool _isSending;
+    private bool _isStarted;
+    private RaftKvException? _stopReason;
+
+    /// <summary>Whether any call is pending.</summary>
+    public bool HasPendingCalls => Volatile.Read(ref _pendingCallCount) > 0;
+
+    /// <summary>Queues a call, or fails it immediately if the sender is stopped or full.</summary>
+    public void Add(PendingObjectCall<TState> call)
+    {
+        call.StartedAt = host.Node.Time.GetTimestamp();
+        RaftKvException? refusal;
+        lock (_lock)
+        {
+            refusal = _stopReason ?? (_pendingCallCount < PendingCallsMax && _pendingBytes < PendingBytesMax ? null : BusyError());
+            if (refusal is null)
+            {
+                _queuedCalls.Enqueue(call);
+                AdjustCounts(call, 1);
+            }
+        }
+        if (refusal is null)
+            Send();
+        else
+            call.CompleteWith(CopyError(refusal, WriteOutcome.NotApplied));
+    }
+
+    /// <summary>Writes a migration, ahead of the calls that wait for <see cref="StartSending"/>.</summary>
+    public async Task MigrateAsync(int version)
+    {
+        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { MigrationTargetVersion = version };
+        SentEntry sentEntry;
+        lock (_lock)
+        {
+            if (_stopReason is not null)
+                throw CopyError(_stopReason, WriteOutcome.NotApplied);
+            sentEntry = _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, [AdjustCounts(call, 1)]);
+        }
+        await WriteAsync(sentEntry).InPlace();
+        await call.Task.InPlace();
+    }
+
+    /// <summary>Accepts calls again after <see cref="Stop"/>. They are queued until <see cref="StartSending"/>.</summary>
+    public void AcceptCallsAgain()
+    {
+        lock (_lock)
+            (_isStarted, _stopReason) = (false, null);
+    }
+
+    /// <summary>Keeps new calls in the queue until <see cref="StartSending"/>.</summary>
+    public void PauseSending()
+    {
+        lock (_lock)
+            _isStarted = false;
+    }
+
+    /// <summary>Starts sending. Call it once the replica follows the store, so that the replica sees every entry that is sent.</summary>
+    public void StartSending()
+    {
+        lock (_lock)
+            (_isStarted, _stopReason) = (true, null);
+        Send();
+    }
+
+    /// <summary>
+    /// Marks the entry that is being applied, so that its calls do not time out meanwhile. Returns those calls, or null if it has none on this
+    /// replica.
+    /// </summary>
+    /// <param name="id">The entry's ID, or null when the replica has finished applying.</param>
+    public List<PendingObjectCall<TState>>? MarkApplying(long? id)
+    {
+        lock (_lock)
+            return (_applyingEntry = id is null ? null : _sentEntries.GetValueOrDefault(id.Value))?.Calls;
+    }
+
+    /// <summary>
+    /// Removes and returns an entry's calls, for the caller to complete. Returns null if another replica sent the entry or the calls have failed.
+    /// </summary>
+    public List<PendingObjectCall<TState>>? TakeCalls(long id)
+    {
+        lock (_lock)
+        {
+            if (!_sentEntries.Remove(id, out SentEntry? sentEntry))
+                return null;
+            foreach (PendingObjectCall<TState> call in sentEntry.Calls)
+                AdjustCounts(call, -1);
+            return sentEntry.Calls;
+        }
+    }
+
+    /// <summary>Lists the entries with pending calls, each with its key.</summary>
+    public (long Id, ReadOnlyMemory<byte> Key)[] ListSentEntries()
+    {
+        lock (_lock)
+            return [.. _sentEntries.Values.Where(static sentEntry => !sentEntry.Key.IsEmpty).Select(
+                static sentEntry => (sentEntry.Id, sentEntry.Key))];
+    }
+
+    /// <summary>Fails the calls that have timed out.</summary>
+    /// <param name="createError">Creates the error for calls that were never sent.</param>
+    public void FailTimedOutCalls(Func<RaftKvException> createError)
+    {
+        List<PendingObjectCall<TState>> unsentCalls = [];
+        long[] unappliedEntryIds;
+        PendingObjectCall<TState>[] overdueCalls;
+        lock (_lock)
+        {
+            while (_queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
+                unsentCalls.Add(AdjustCounts(_queuedCalls.Dequeue(), -1));
+            _applyingEntry?.WrittenAt = host.Node.Time.GetTimestamp();
+            _applyingEntry?.Calls.ForEach(call => call.StartedAt = host.Node.Time.GetTimestamp());
+            overdueCalls = [.. _sentEntries.Values.SelectMany(static sentEntry => sentEntry.Calls).Where(IsOverdue)];
+            unappliedEntryIds = [.. _sentEntries.Where(sentEntry => sentEntry.Value.WrittenAt is { } writtenAt && HasTimedOut(writtenAt))
+                .Select(static sentEntry => sentEntry.Key)];
+        }
+        unsentCalls.ForEach(call => call.CompleteWith(createError()));
+        foreach (long id in unappliedEntryIds)
+        {
+            string message = $"The command is stored, but this replica of '{keys.Name}' did not learn in time whether it succeeded.";
+            FailEntry(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
+        }
+        foreach (PendingObjectCall<TState> call in overdueCalls)
+        {
+            string message = $"The deadline passed; the command for '{keys.Name}' may still take effect.";
+            call.CompleteWith(new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
+        }
+    }
+
+    /// <summary>Fails all pending calls, and rejects new ones until <see cref="AcceptCallsAgain"/>.</summary>
+    public void Stop(RaftKvException reason)
+    {
+        List<PendingObjectCall<TState>> unsentCalls = [];
+        long[] sentEntryIds;
+        lock (_lock)
+        {
+            _stopReason = reason;
+            while (_queuedCalls.TryDequeue(out PendingObjectCall<TState>? call))
+                unsentCalls.Add(AdjustCounts(call, -1));
+            sentEntryIds = [.. _sentEntries.Keys];
+        }
+        unsentCalls.ForEach(call => call.CompleteWith(CopyError(reason, WriteOutcome.NotApplied)));
+        // The outcome is unknown even for a stored command, because it may still throw or be skipped.
+        foreach (long id in sentEntryIds)
+            FailEntry(id, CopyError(reason, WriteOutcome.Unknown));
+    }
+
+    /// <summary>Copies an exception for one caller, so that callers do not share a stack trace.</summary>
+    public static RaftKvException CopyError(RaftKvException reason, WriteOutcome outcome) =>
+        new(reason.Message, outcome, reason.LeaderHint, reason.InnerException) { Error = reason.Error };
+
+    private void Send()
+    {
+        lock (_lock)
+        {
+            if (_isSending || !_isStarted)
+                return;
+            _isSending = true;
+        }
+        _ = SendAsync();
+    }
+
+    private async Task SendAsync()
+    {
+        while (TakeNextBatch() is { } sentEntry)
+        {
+            await WriteAsync(sentEntry).InPlace();
+            // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
+            while (HasPendingCalls && host.Node is { Leader: null, Status.StopReason: null })
+            {
+                Task leaderWaitTask = await Task.WhenAny(host.Node.WaitForLeaderAsync()).InPlace();
+                if (leaderWaitTask.Exception?.InnerException is not RaftKvException { Error: RaftKvError.NoLeader })
+                    break;
+            }
+        }
+    }
+
+    private async ValueTask WriteAsync(SentEntry sentEntry)
+    {
+        try
+        {
+            await AppendAsync(sentEntry).InPlace();
+        }
+        catch (RaftKvException unexpected) when (unexpected.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
+        {
+            // Only a member with a diverged store rejects this write with such an error. The other members may have applied it.
+            FailEntry(sentEntry.Id, CopyError(unexpected, WriteOutcome.Unknown));
+        }
+        catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
+        {
+            // Report an unknown outcome: the transaction has run, but its condition may have been false.
+            FailEntry(sentEntry.Id, CopyError(responseLost, WriteOutcome.Unknown));
+        }
+        catch (Exception failure)
+        {
+            FailEntry(sentEntry.Id, failure);
+        }
+    }
+
+    // The write is conditional on the declarations being unchanged since the commands were checked against them.
+    private async ValueTask AppendAsync(SentEntry sentEntry)
+    {
+        // All attempts use one key. If this member's store has diverged, an attempt may fail here although the other members have applied it.
+        byte[] key = keys.EntryKey(host.Signal.Revision, sentEntry.Id);
+        for (int attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            ReplicaRosterView view = roster.CurrentView;
+            if (view.HasOtherBuilds)
+                await new ReadThreadAwaitable(host.Node, default);
+            if (BuildEntry(sentEntry, view) is not { } entry)
+                return;
+            lock (_lock)
+                sentEntry.Key = key;
+            ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
+            // The snapshot of a checkpoint replaces the commands before it.
+            using ReservedSpaceAccessScope? reserveScope =
+                entry is { IsCheckpoint: true, PreviousCheckpointRevision: > ObjectLogEntry.HashRequestMarker
+                    or ObjectLogEntry.SnapshotRequestMarker }
+                    ? new(ReservedSpaceAccessReason.CleanupStep)
+                    : null;
+            Compare keyIsAbsent = Compare.Version(KeyRange.Single(key)).Equal(0);
+            Transaction guardedTransaction = value.Length > host.PayloadBytesMax - DeclarationConditionBytesMax
+                ? Transaction.When(keyIsAbsent)
+                : Transaction.When(keyIsAbsent, Compare.ModRevision(keys.DeclarationKeys).Less(view.Revision + 1));
+            if (!(await host.TransactAsync(
+                guardedTransaction.Then(Operation.Put(key, value), Operation.Put(keys.EntryCounterKey.Start, default))).InPlace())
+                .Succeeded)
+            {
+                await new ReadThreadAwaitable(host.Node, default);
+                roster.Refresh();
+                continue;
+            }
+            lock (_lock)
+                sentEntry.WrittenAt = host.Node.Time.GetTimestamp();
+            return;
+        }
+        throw BusyError();
+    }
+
+    // Fails the calls that a running replica could not read, and builds an entry from the rest. Returns null if no call remains.
+    private ObjectLogEntry? BuildEntry(SentEntry sentEntry, ReplicaRosterView view)
+    {
+        PendingObjectCall<TState>[] calls;
+        lock (_lock)
+            calls = _sentEntries.ContainsKey(sentEntry.Id) ? [.. sentEntry.Calls] : [];
+        Dictionary<PendingObjectCall<TState>, string> refusalReasonsByCall = [];
+        foreach (PendingObjectCall<TState> call in view.HasOtherBuilds ? calls : [])
+        {
+            if ((call.SerializedCommand is { } command
+                ? roster.FindIncompatibility(view, command)
+                : roster.FindIncompatibility(view, call.MigrationTargetVersion)) is { } reason)
+                refusalReasonsByCall[call] = reason;
+        }
+        if (refusalReasonsByCall.Count > 0)
+        {
+            lock (_lock)
+            {
+                if (!_sentEntries.ContainsKey(sentEntry.Id))
+                    return null;
+                sentEntry.Calls.RemoveAll(refusalReasonsByCall.ContainsKey);
+                foreach (PendingObjectCall<TState> call in refusalReasonsByCall.Keys)
+                    AdjustCounts(call, -1);
+                if ((calls = [.. sentEntry.Calls]).Length == 0)
+                    _sentEntries.Remove(sentEntry.Id);
+            }
+            foreach ((PendingObjectCall<TState> call, string reason) in refusalReasonsByCall)
+                call.CompleteWith(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
+        }
+        return calls switch
+        {
+            [] => null,
+            [{ SerializedCommand: null } singleCall] => new ObjectLogEntry
+            {
+                Commands = [],
+                PreviousCheckpointRevision = singleCall.Revision,
+                MigrationTargetVersion = singleCall.MigrationTargetVersion,
+            },
+            _ => new ObjectLogEntry { Commands = Array.ConvertAll(calls, static call => (ReadOnlyMemory<byte>)call.SerializedCommand) },
+        };
+    }
+
+    // Takes the next batch of commands, or a single checkpoint. If the queue is empty, clears _isSending and returns null.
+    private SentEntry? TakeNextBatch()
+    {
+        lock (_lock)
+        {
+            List<PendingObjectCall<TState>> calls = [];
+            long bytesLeft = Math.Min(EntryBytesTarget, host.PayloadBytesMax - DeclarationConditionBytesMax);
+            while (_isStarted && _queuedCalls.TryPeek(out PendingObjectCall<TState>? call))
+            {
+                if (call.IsCompleted)
+                {
+                    AdjustCounts(_queuedCalls.Dequeue(), -1);
+                    continue;
+                }
+                bytesLeft -= call.SerializedCommand is { } command ? command.Length + LengthPrefixBytesMax : int.MaxValue;
+                if (bytesLeft < 0 && calls.Count > 0)
+                    break;
+                calls.Add(_queuedCalls.Dequeue());
+            }
+            _isSending = calls.Count > 0;
+            return _isSending ? _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, calls) : null;
+        }
+    }
+
+    private void FailEntry(long id, Exception failure)
+    {
+        foreach (PendingObjectCall<TState> call in TakeCalls(id) ?? [])
+            call.CompleteWith(failure is RaftKvException error ? CopyError(error, error.Outcome) : failure);
+    }
+
+    private PendingObjectCall<TState> AdjustCounts(PendingObjectCall<TState> call, int sign)
+    {
+        (_pendingCallCount, _pendingBytes) = (_pendingCallCount + sign, _pendingBytes + (sign * (call.SerializedCommand?.Length ?? 0)));
+        return call;
+    }
+
+    private bool HasTimedOut(long startedAt) => host.Node.Time.GetElapsedTime(startedAt) > host.RequestTimeout;
+
+    // The margin lets a write that was sent at once report its own failure, whose outcome may be more precise.
+    private bool IsOverdue(PendingObjectCall<TState> call) =>
+        call is { SerializedCommand: not null, IsCompleted: false } && host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout * 1.05;
+
+    private RaftKvException BusyError() =>
+        new($"Too many commands are waiting for the replicated object '{keys.Name}'; try again.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+
+    private sealed class SentEntry(long id, List<PendingObjectCall<TState>> calls)
+    {
+        public long Id => id;
+
+        public List<PendingObjectCall<TState>> Calls => calls;
+
+        public ReadOnlyMemory<byte> Key { get; set; }
+
+        /// <summary>When the store acknowledged the entry.</summary>
+        public long? WrittenAt { get; set; }
+    }
+}

@@ -1,0 +1,48 @@
+using RaftKv.Node.Telemetry;
+
+namespace RaftKv.Objects;
+
+/// <summary>Runs one kind of background work for a replica, one run at a time and with a pause between starts. Not thread-safe.</summary>
+/// <param name="host">The store.</param>
+/// <param name="name">The object's name.</param>
+/// <param name="description">Describes the work for log messages, such as "store a snapshot".</param>
+/// <param name="interval">The minimum time between two starts.</param>
+/// <param name="onSuccess">Called after a successful run. If it is set, the pause applies only after a failure.</param>
+internal sealed class ThrottledBackgroundJob(ObjectHostServices host, string name, string description, TimeSpan interval, Action? onSuccess = null)
+{
+    private volatile bool _isRunning;
+    private long? _startedAt;
+    private string? _lastFailure;
+
+    public bool IsRunning => _isRunning;
+
+    public bool CanStart => !IsRunning && (_startedAt is not { } startedAt || host.Node.Time.GetElapsedTime(startedAt) >= interval);
+
+    /// <summary>Starts the work. A failure is logged, and the caller restarts the work if it is still due.</summary>
+    public void Start(Func<Task> work)
+    {
+        (_startedAt, _isRunning) = (host.Node.Time.GetTimestamp(), true);
+        _ = RunAsync(work);
+    }
+
+    private async Task RunAsync(Func<Task> work)
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            await work().InPlace();
+            (_lastFailure, _startedAt) = (null, onSuccess is null ? _startedAt : null);
+            _isRunning = false;
+            onSuccess?.Invoke();
+        }
+        catch (Exception failure)
+        {
+            // Do not log warnings and faults here. They were logged where they occurred.
+            bool isAlreadyLogged = failure is InvalidOperationException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted };
+            if (!isAlreadyLogged && failure.Message != _lastFailure)
+                ObjectLogMessages.UpkeepFailed(host.Logger, name, description, failure.Message);
+            _lastFailure = failure.Message;
+            _isRunning = false;
+        }
+    }
+}
