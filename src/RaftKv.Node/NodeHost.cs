@@ -109,9 +109,8 @@ public sealed class NodeHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(machine);
         return OpenGroupAsync(
-            group, members, machine is InMemoryStateMachine
-                ? _runtime.CreateStateMachineFactory(group, _ => machine)
-                : _ => machine, cancellationToken);
+            group, members, machine is InMemoryStateMachine ? _runtime.CreateStateMachineFactory(group, _ => machine) : _ => machine,
+            cancellationToken);
     }
 
     /// <summary>Starts a group with a state machine that keeps its files in the host's directory.</summary>

@@ -139,8 +139,8 @@ internal sealed class RetryingCallRunner(
         return attemptTimeout > TimeSpan.FromMilliseconds(1) ? attemptTimeout : TimeSpan.FromMilliseconds(1);
     }
 
-    private bool MayRetry(CallRetryKind kind, RetryDecision decision, int attempts, bool mayHaveHappened) => (kind != CallRetryKind.Write
-        || !mayHaveHappened)
+    private bool MayRetry(CallRetryKind kind, RetryDecision decision, int attempts, bool mayHaveHappened) =>
+        (kind != CallRetryKind.Write || !mayHaveHappened)
         && (decision.RetryMode == RetryMode.Later || (decision.RetryMode == RetryMode.OnAnotherMember && attempts < balancer.Count));
 
     // If logging in fails permanently, the request fails with that error.

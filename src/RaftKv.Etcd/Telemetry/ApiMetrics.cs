@@ -65,9 +65,8 @@ internal sealed class ApiMetrics
         methodMetrics.StartedCalls.Add();
         RequestCounter(methodMetrics.MethodType, context.GetHeader("client-api-version") ?? UnknownClientVersionLabel).Add();
         return new CallMetricsRecorder(
-            methodMetrics, _operationMetrics, context is JsonGatewayCallContext
-                ? (ReceivedBytes, SentBytes)
-                : default, GrpcCallTracer.StartSpan(context));
+            methodMetrics, _operationMetrics, context is JsonGatewayCallContext ? (ReceivedBytes, SentBytes) : default,
+            GrpcCallTracer.StartSpan(context));
     }
 
     /// <summary>Brings the metrics up to date.</summary>

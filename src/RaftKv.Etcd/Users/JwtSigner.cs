@@ -21,8 +21,8 @@ internal sealed class JwtSigner
             [_, _, '5', '1', '2'] => HashAlgorithmName.SHA512,
             _ => throw UnknownMethodError(SigningMethod),
         };
-        string keyFile = options.PrivateKeyFile ?? options.PublicKeyFile ?? throw new CryptographicException(
-            "no key is configured; set priv-key or pub-key");
+        string keyFile = options.PrivateKeyFile ?? options.PublicKeyFile
+            ?? throw new CryptographicException("no key is configured; set priv-key or pub-key");
         string publicKeyFile = options.PublicKeyFile ?? keyFile;
         bool canSign = options.PrivateKeyFile is not null;
         SecretFileValidator.RequireExists(canSign ? "priv-key" : "pub-key", keyFile);

@@ -134,9 +134,8 @@ internal static class IdentityFile
 
     private static byte[] EncodeLocation(LogLocation location)
     {
-        byte[] bytes = [location.StoreIdentity is null
-            ? BuiltInLogKind
-            : CustomLogKind, .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(location.Path)];
+        byte[] bytes = [location.StoreIdentity is null ? BuiltInLogKind : CustomLogKind,
+            .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(location.Path)];
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), location.StoreIdentity ?? 0);
         return bytes;
     }

@@ -22,8 +22,8 @@ internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator r
     /// Whether the leader must step down, because a committed configuration no longer has it as a voter (thesis 4.2.2). If it stepped down before the
     /// commit, the others might still need it to win an election.
     /// </summary>
-    public bool IsLeaderRemoved => !protocol.Configuration.IsVoter(protocol.Self)
-        && protocol.Configurations.Index <= protocol.CommitIndex && protocol.HasCommittedInTerm;
+    public bool IsLeaderRemoved =>
+        !protocol.Configuration.IsVoter(protocol.Self) && protocol.Configurations.Index <= protocol.CommitIndex && protocol.HasCommittedInTerm;
 
     /// <summary>Whether no membership work is pending.</summary>
     public bool IsIdle =>

@@ -154,8 +154,8 @@ internal sealed class Protocol
     /// recorded identity would count its vote, and a partly replicated log may list it as the only voter. A normally promoted voter already has the
     /// log, so it is not affected. Tests: trace stranger, scenario alone_by_an_old_state.
     /// </summary>
-    public bool IsAwaitingAdmission => Options.Incarnation != 0
-        && (Configuration.Voters.IsEmpty || !Configuration.Admits(Self, Options.Incarnation));
+    public bool IsAwaitingAdmission =>
+        Options.Incarnation != 0 && (Configuration.Voters.IsEmpty || !Configuration.Admits(Self, Options.Incarnation));
 
     /// <summary>Whether the current term and vote are durable.</summary>
     public bool IsVoteDurable => _hardState.IsDurable(Term, VotedFor);

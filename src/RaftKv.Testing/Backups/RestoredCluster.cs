@@ -152,9 +152,8 @@ internal sealed class RestoredCluster : IDisposable
 
     private KeyValueStoreOptions CreateOptions((string? Current, string? Previous) keys) => new()
     {
-        ClusterId = _name, Peers = HasGeneratedId
-            ? null
-            : "replicas:7000", Backup = Environment.CreateOptions(Node), TimeProvider = Environment.CreateClock(Node),
+        ClusterId = _name, Peers = HasGeneratedId ? null : "replicas:7000",
+        Backup = Environment.CreateOptions(Node), TimeProvider = Environment.CreateClock(Node),
         LeaseTimeProvider = Node.Requests!.Time, BackupEncryptionKey = keys.Current, PreviousBackupEncryptionKey = keys.Previous,
     };
 

@@ -37,6 +37,6 @@ public sealed class CounterTotal(string prefix) : IHistoryChecker
         return violations;
     }
 
-    private bool IsIncrement(HistoryCall call) => call.Call is { IsTransaction: true, Then: [{ Kind: StoreStepKind.Put } put] }
-        && put.Key.StartsWith(prefix, StringComparison.Ordinal);
+    private bool IsIncrement(HistoryCall call) =>
+        call.Call is { IsTransaction: true, Then: [{ Kind: StoreStepKind.Put } put] } && put.Key.StartsWith(prefix, StringComparison.Ordinal);
 }

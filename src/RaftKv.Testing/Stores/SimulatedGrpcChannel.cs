@@ -90,9 +90,8 @@ internal sealed class SimulatedGrpcChannel(
             Disconnect();
         if (willDisconnect && !evictsSession && random.Chance(0.2))
             return;
-        ScheduleAfterRandomDelay(willDisconnect && random.Chance(0.3)
-            ? LateDeliveryMicrosMax
-            : LatencyMicrosMax, () => Array.ForEach(requests, request => _ = ServeAsync(request)));
+        ScheduleAfterRandomDelay(willDisconnect && random.Chance(0.3) ? LateDeliveryMicrosMax : LatencyMicrosMax,
+            () => Array.ForEach(requests, request => _ = ServeAsync(request)));
 
         void Disconnect() => ScheduleAfterRandomDelay(LatencyMicrosMax, () =>
         {

@@ -44,8 +44,8 @@ internal sealed class ErasureStarter(
     private bool IsErasurePending => !_isStopped && node.Status.StopReason is null && machine.AppliedErasureRecord.PendingRequestRevision > 0;
 
     // Before format 8, the leader may run a release that leaves this work to the caller's member.
-    private bool ShouldStartErasure => IsErasurePending && (node.Status.TermIfLeader is not null
-        || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth
+    private bool ShouldStartErasure =>
+        IsErasurePending && (node.Status.TermIfLeader is not null || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth
             && Volatile.Read(ref _localRequestRevision) > machine.AppliedErasureRecord.Revision));
 
     /// <summary>Requests an erasure, and returns the request's revision.</summary>

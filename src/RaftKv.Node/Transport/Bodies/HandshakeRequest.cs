@@ -97,9 +97,8 @@ internal sealed class HandshakeRequest
         ReadOnlySpan<byte> bytesAfterAddress = bytesAfterClusterId.IsEmpty ? bytesAfterClusterId : bytesAfterClusterId[(1 + addressBytes)..];
         if (LogFormatRangeCodec.Read(bytesAfterAddress) is not { } formats)
             return null;
-        if (!MemberIdentityInfo.TryRead(bytesAfterAddress.IsEmpty
-            ? bytesAfterAddress
-            : bytesAfterAddress[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? identityInfo))
+        if (!MemberIdentityInfo.TryRead(bytesAfterAddress.IsEmpty ? bytesAfterAddress : bytesAfterAddress[LogFormatRangeCodec.EncodedBytes..],
+            out MemberIdentityInfo? identityInfo))
             return null;
         return new HandshakeRequest
         {

@@ -196,8 +196,8 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     }
 
     // Whether the member has heard from the leader and has its own incarnation in its configuration. It must then have detected the rollback.
-    private static bool MustHaveDetectedRollback(SimulatedNode node, SimulatedNode leader) => node.IsWorking && node.Driver!.Leader == leader.Id
-        && node.Driver.Status.Configuration.IncarnationOf(node.Id) == node.DiskIncarnation;
+    private static bool MustHaveDetectedRollback(SimulatedNode node, SimulatedNode leader) =>
+        node.IsWorking && node.Driver!.Leader == leader.Id && node.Driver.Status.Configuration.IncarnationOf(node.Id) == node.DiskIncarnation;
 
     // Returns the ranges where damage is detectable: all earlier segments, and the last segment up to the start of its last batch.
     private static IEnumerable<(string File, long Bytes)> RangesBeforeLastBatch(SimulatedNode node, DiskFaultPlan plan)

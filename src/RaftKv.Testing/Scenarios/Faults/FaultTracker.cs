@@ -282,8 +282,8 @@ internal sealed class FaultTracker
     private void CountDivergenceChange(NodeId member) => _divergenceChangeCounts[member] = DivergenceChangeCount(member) + 1;
 
     // Whether a voter's current disk holds the configuration. The leader's match index counts only if it refers to that disk.
-    private bool HasReplicatedConfiguration(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
-        && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).DiskIncarnation;
+    private bool HasReplicatedConfiguration(PeerStatus peer, RaftStatus status) =>
+        peer.Match >= status.ConfigurationIndex && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).DiskIncarnation;
 
     private bool HasIntactQuorum(ReadOnlySpan<NodeId> voters, NodeId extraDamagedMember)
     {

@@ -49,8 +49,8 @@ internal sealed class BackupReader
     public static IBackupTarget ResolveTarget(string? folder, IBackupTarget? target) =>
         target ?? (BucketUrlResolver.IsBucketUrl(folder)
             ? BucketUrlResolver.CreateBackupTarget(folder)
-            : new FolderBackupTarget(folder ?? throw new ArgumentException(
-                "No backup location is configured. Specify a folder or a target.", nameof(folder))));
+            : new FolderBackupTarget(folder
+                ?? throw new ArgumentException("No backup location is configured. Specify a folder or a target.", nameof(folder))));
 
     /// <summary>Returns a reader that also has the given keys.</summary>
     public BackupReader WithAdditionalKeys(BackupKeyRing keys) => new(this, DecryptionKeys.Union(keys));

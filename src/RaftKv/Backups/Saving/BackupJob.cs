@@ -166,8 +166,8 @@ internal sealed class BackupJob
             throw new IOException($"{name} was rejected, because {defect}. {await TryDeleteAsync(name).InPlace()}".TrimEnd());
         try
         {
-            using Stream file = await TryOpenFileAsync(name).InPlace() ?? throw new IOException(
-                $"{name} was written to {_target}, but could not be found there afterward.");
+            using Stream file = await TryOpenFileAsync(name).InPlace()
+                ?? throw new IOException($"{name} was written to {_target}, but could not be found there afterward.");
             foreach (ReadOnlyMemory<byte> _ in BackupFileCodec.DecodeAndVerify(name, file, _encryptionKeys))
                 RecordProgressAndThrottle();
         }

@@ -84,9 +84,8 @@ public sealed class QueueItem : Hold
         Transaction completionTransaction = new(transaction.Compares, [.. deleteOperations, .. transaction.Success], []);
         bool freesSpace = completionTransaction.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
         return EndClaimAsync(
-            completionTransaction, freesSpace
-                ? ReservedSpaceAccessReason.FreesSpace
-                : ReservedSpaceAccessReason.CleanupStep, completesItem: true, cancellationToken);
+            completionTransaction, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep,
+            completesItem: true, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -119,9 +118,8 @@ public sealed class QueueItem : Hold
             record == default ? _keys.Attempts.CreateDeleteOperation(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Encode()),
             delay > TimeSpan.Zero ? _keys.OperationToDelayItem(Id, _context.Now, delay) : _keys.Claims.CreateDeleteOperation(Id));
         return EndClaimAsync(
-            ExtraWriteOnRequeue is null
-                ? writes
-                : writes.Then(ExtraWriteOnRequeue), ReservedSpaceAccessReason.CleanupStep, completesItem: false, cancellationToken);
+            ExtraWriteOnRequeue is null ? writes : writes.Then(ExtraWriteOnRequeue),
+            ReservedSpaceAccessReason.CleanupStep, completesItem: false, cancellationToken);
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.

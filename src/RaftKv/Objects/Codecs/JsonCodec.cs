@@ -108,8 +108,8 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
         JsonSerializer.Serialize(destination, state, contract.StateTypeInfoWithEmptyValues);
 
     private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommandType commandType) =>
-        (ICommand<TState>?)JsonSerializer.Deserialize(json, commandType.Info) ?? throw new JsonException(
-            "The replicated object's command is the JSON value null.");
+        (ICommand<TState>?)JsonSerializer.Deserialize(json, commandType.Info)
+            ?? throw new JsonException("The replicated object's command is the JSON value null.");
 
     private TState Read(SerializedState bytes)
     {

@@ -44,9 +44,8 @@ internal sealed class ObjectReplicaDescriptor
         {
             MemberId = member, ReplicaId = reader.ReadInt64(), SupportedStateVersionMax = (int)reader.ReadVarint(int.MaxValue),
             SchemaBytes = reader.ReadBytes(),
-            StalledAtRevision = reader.IsFullyRead
-                ? 0
-                : reader.ReadInt64(), IsPriorityRecorder = !reader.IsFullyRead && reader.ReadFlag(), StoredAtRevision = pair.ModRevision,
+            StalledAtRevision = reader.IsFullyRead ? 0 : reader.ReadInt64(),
+            IsPriorityRecorder = !reader.IsFullyRead && reader.ReadFlag(), StoredAtRevision = pair.ModRevision,
         };
         // A later release may append fields.
         return reader.HasFailed ? throw ObjectValueEnvelope.UnknownFormatError(pair.Key) : declaration;
