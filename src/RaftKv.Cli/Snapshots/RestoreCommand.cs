@@ -126,7 +126,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         {
             throw new SettingsException(isEmbedded
                 ? $"{specifiedOption.Name} is for servers; for an application, use --cluster-id, --members and --node-id"
-                : $"{specifiedOption.Name} is for applications; add --embedded");
+                : $"{specifiedOption.Name} applies only when restoring an embedded store; add --embedded");
         }
         if (parsed.GetValue(_revisionBumpOption) is < 0 or > RevisionBumpMax)
             throw new SettingsException($"--bump-revision must be between 0 and {RevisionBumpMax}");

@@ -18,7 +18,7 @@ internal static class JobAndQueueAccessPolicy
         if (string.IsNullOrEmpty(name))
             throw new BadHttpRequestException($"The request has no {kind} name.");
         return IsHidden(kind, name, await guard.GetHiddenKeysAsync(context).ConfigureAwait(false))
-            ? throw new BadHttpRequestException($"The {kind} '{name}' has confidential keys.", StatusCodes.Status403Forbidden)
+            ? throw new BadHttpRequestException($"Access denied: the {kind} '{name}' has confidential keys.", StatusCodes.Status403Forbidden)
             : name;
     }
 

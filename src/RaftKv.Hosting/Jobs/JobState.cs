@@ -70,7 +70,7 @@ internal sealed record JobState
         catch (JsonException invalid)
         {
             throw new InvalidDataException(
-                $"The key '{statePair.KeyText}' is not the state of a job. Restore its value, or delete it to start the job from now. "
+                $"The value of '{statePair.KeyText}' is not the state of a job. Restore the value, or delete the key to restart the schedule. "
                     + $"{invalid.Message}",
                 invalid);
         }

@@ -162,7 +162,7 @@ internal static class CommandCodec
         CompactTag => new CompactCommand(reader.ReadInt64()),
         GrantLeaseTag => new GrantLeaseCommand(reader.ReadInt64(), reader.ReadVarint(long.MaxValue)),
         RevokeLeaseTag => new RevokeLeaseCommand(reader.ReadInt64()),
-        ChangeRecordsTag => new ChangeRecordsCommand(ReadRecordChanges(ref reader)),
+        ChangeRecordsTag => new UpdateRecordsCommand(ReadRecordChanges(ref reader)),
         LeaseTimesTag => new RecordLeaseTimesCommand(reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader)),
         LeaseTimesWithClockTag => new RecordLeaseTimesCommand(
             reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader), ClusterClockReading.Read(ref reader)),
@@ -229,7 +229,7 @@ internal static class CommandCodec
                 WriteTag(writer, RevokeLeaseTag);
                 writer.WriteInt64(revoke.LeaseId);
                 break;
-            case ChangeRecordsCommand change:
+            case UpdateRecordsCommand change:
                 WriteTag(writer, ChangeRecordsTag);
                 WriteRecordChanges(writer, change.Changes);
                 break;

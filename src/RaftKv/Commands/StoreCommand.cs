@@ -110,7 +110,7 @@ internal sealed class RecordLeaseTimesCommand(long term, IReadOnlyList<LeaseRema
 }
 
 /// <summary>Changes records atomically.</summary>
-internal sealed class ChangeRecordsCommand(IReadOnlyList<RecordChange> changes) : StoreCommand
+internal sealed class UpdateRecordsCommand(IReadOnlyList<RecordChange> changes) : StoreCommand
 {
     public IReadOnlyList<RecordChange> Changes => changes;
 }

@@ -63,7 +63,7 @@ internal sealed class ErasureStarter(
                 Name = ForcedErasureRecordName,
                 Value = KeyRange.ToUtf8(revision.ToString(CultureInfo.InvariantCulture)),
             };
-            await proposer.RunAsync(new ChangeRecordsCommand([forcedErasureChange]), cancellationToken).InPlace();
+            await proposer.RunAsync(new UpdateRecordsCommand([forcedErasureChange]), cancellationToken).InPlace();
         }
         return revision;
     }

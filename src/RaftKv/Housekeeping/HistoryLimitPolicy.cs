@@ -45,7 +45,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     public bool IsDecisionRecorded { get; set; }
 
     /// <summary>The change that the leader should propose, so that the decision outlasts the current members. Null if none is due.</summary>
-    public ChangeRecordsCommand? PendingRecordCommand => !IsDecisionRecorded && PendingChange() is { } change ? new([change]) : null;
+    public UpdateRecordsCommand? PendingRecordCommand => !IsDecisionRecorded && PendingChange() is { } change ? new([change]) : null;
 
     private bool UsesDefaultLimitForPeers => _usesPeers && options.HistoryBytesMax is null;
 

@@ -125,7 +125,7 @@ internal sealed class MaintenanceScheduler : IDisposable
         return resolvedAlarm is null ? null : new ChangeAlarmCommand(resolvedAlarm, clearsAlarm: true);
     }
 
-    private ChangeRecordsCommand? NextRecordCommand(RaftNodeStatus status) =>
+    private UpdateRecordsCommand? NextRecordCommand(RaftNodeStatus status) =>
         status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _historySizeMonitor.Policy.PendingRecordCommand : null;
 
     private ChangeAlarmCommand RaiseAlarmCommand(AlarmKind kind) =>
@@ -188,7 +188,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     private void OnCommandApplied(StoreCommand command)
     {
         NodeId node = _node.Status.NodeId;
-        if (command is ChangeRecordsCommand)
+        if (command is UpdateRecordsCommand)
             _historySizeMonitor.Policy.IsDecisionRecorded = true;
         else if (command is CompactCommand compaction)
             StoreLogMessages.Compacted(_logger, node, compaction.Revision);

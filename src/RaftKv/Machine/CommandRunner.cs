@@ -80,7 +80,7 @@ internal sealed class CommandRunner
             return putResult;
         if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out WriteDeduplicationStamp stamp) != OperationStatus.Done)
             return _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0);
-        if (command is ChangeRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
+        if (command is UpdateRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
             (MayHaveChangedRecords, TransientValueRules) = (true, null);
         if (command is WriteBlobsCommand or LoadBackupCommand)
             _journal?.MarkCommandUnrecorded();
@@ -159,7 +159,7 @@ internal sealed class CommandRunner
             ? _operationRunner.CreateSuccessResult(null)
             : _operationRunner.CreateRejectedResult(StoreCommandStatus.LeaseNotFound, revoke.LeaseId),
         RecordLeaseTimesCommand recordLeaseTimes => Apply(recordLeaseTimes, entry),
-        ChangeRecordsCommand change => Apply(change, entry.Position.Index.Value),
+        UpdateRecordsCommand change => Apply(change, entry.Position.Index.Value),
         ChangeAlarmCommand change => Apply(change),
         WriteBlobsCommand writeBlobs => Apply(writeBlobs),
         EraseCommand erase => Apply(erase),
@@ -170,7 +170,7 @@ internal sealed class CommandRunner
         _ => _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0),
     };
 
-    private StoreResult Apply(ChangeRecordsCommand change, long index)
+    private StoreResult Apply(UpdateRecordsCommand change, long index)
     {
         if (!_records.TryChange(change.Changes, index))
             return _operationRunner.CreateRejectedResult(StoreCommandStatus.RecordChanged, 0);

@@ -253,7 +253,7 @@ public sealed class KeyValueStateMachine
     byte[]? IStoreStateMachine.CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
         format < MachineFormat.Second
             ? null
-            : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.CreateAddChange(member, address)])).ToArray();
+            : CommandCodec.Write(new UpdateRecordsCommand([FormerMemberRecords.CreateAddChange(member, address)])).ToArray();
 
     bool IApplyHints.TakeObserved() => ReaderGate.TakeReaderEnteredFlag() | Signal.HasListeners;
 

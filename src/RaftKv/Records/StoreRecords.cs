@@ -67,7 +67,7 @@ public sealed class StoreRecords
             if (!names.Add(change.Name))
                 throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' appears twice in the list of changes.");
         }
-        StoreResult result = await _proposer.ProposeAsync(new ChangeRecordsCommand(changes), cancellationToken).InPlace();
+        StoreResult result = await _proposer.ProposeAsync(new UpdateRecordsCommand(changes), cancellationToken).InPlace();
         return result.Status == StoreCommandStatus.RecordChanged ? null : StoreProposer.EnsureApplied(result).NumericResult;
     }
 

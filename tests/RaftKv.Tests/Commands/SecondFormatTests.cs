@@ -23,7 +23,7 @@ public sealed class SecondFormatTests
             Operation.Range(KeyRange.All, new RangeOptions { Descending = true, KeysOnly = true, CreateRevisionMin = 3 })))),
         new GrantLeaseCommand(long.MinValue, long.MaxValue),
         new RevokeLeaseCommand(5),
-        new ChangeRecordsCommand(
+        new UpdateRecordsCommand(
         [
             new RecordChange { Name = "a", Value = "1"u8.ToArray(), Version = 0 },
             new RecordChange { Name = "ä", IsDeletion = true, Version = 7 },

@@ -13,7 +13,7 @@ namespace RaftKv.Tests.Limits;
 /// <summary>Keys whose old values are dropped: by the same rule on all members, and only once all of them know it.</summary>
 public sealed class TransientKeysTests
 {
-    private static readonly StoreCommand Declaration = new ChangeRecordsCommand(
+    private static readonly StoreCommand Declaration = new UpdateRecordsCommand(
         [TransientValueRuleRecords.CreateAddChange("c/"u8.ToArray(), new byte[1])]);
 
     [Theory]

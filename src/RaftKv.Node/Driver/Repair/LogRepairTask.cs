@@ -33,7 +33,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     private GroupDamage _damage = context.Options.Damage;
     private long _lastRequestTick = -RetryTicks;
     private long _lastProgressTick;
-    private int _peerIndex;
+    private int _peerCursor;
     private bool _isWritingRepair;
     private bool _hasTriedLogRelease;
 
@@ -134,8 +134,8 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         if (_peers.Length == 0)
             return;
         if (useNextPeer)
-            _peerIndex = (_peerIndex + 1) % _peers.Length;
-        context.Transport.SendRepair(_peers[_peerIndex], new RepairAsk(_options.Group, _damage.Holes[0]));
+            _peerCursor = (_peerCursor + 1) % _peers.Length;
+        context.Transport.SendRepair(_peers[_peerCursor], new RepairAsk(_options.Group, _damage.Holes[0]));
     }
 
     private void AnnounceLogLoss()
@@ -169,7 +169,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             (_hasTriedLogRelease, _isWritingRepair) = (true, true);
             context.LogSink.ReleaseDamage(_options.MachineDurable);
         }
-        else if (_peers[_peerIndex] == from && _peersWithoutEntries.Count < _peers.Length)
+        else if (_peers[_peerCursor] == from && _peersWithoutEntries.Count < _peers.Length)
         {
             RequestEntries(useNextPeer: true);
         }

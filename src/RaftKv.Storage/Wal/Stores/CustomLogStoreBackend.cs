@@ -197,7 +197,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
             if (header.Type == WalRecordType.Repair || (header.Flags & WalRecordFlags.Compressed) != 0)
             {
                 throw new ArgumentException(
-                    "A custom log store does not support repairs, and cannot accept batches compressed by another log.", nameof(batch));
+                    "The batch contains a repair or was compressed by another log. A custom log store supports neither.", nameof(batch));
             }
             if (!changedGroups.TryGetValue(header.GroupId, out LogStoreGroupState? group))
                 changedGroups[header.GroupId] = group = CopyForUpdate(header.GroupId);

@@ -24,9 +24,9 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
     /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
     public void Apply(BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        PartialChangeFileReplayer? partialReplayer = file.Revision <= targetRevision
+        ChangeFilePrefixReplayer? partialReplayer = file.Revision <= targetRevision
             ? null
-            : new PartialChangeFileReplayer(file, targetRevision, Math.Max(file.FromRevision, _fullBackupRevision));
+            : new ChangeFilePrefixReplayer(file, targetRevision, Math.Max(file.FromRevision, _fullBackupRevision));
         bool hasEndEntry = false;
         foreach (BackupEntry entry in ChangeFileParser.Read(content))
         {

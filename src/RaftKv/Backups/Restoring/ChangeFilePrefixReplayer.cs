@@ -13,7 +13,7 @@ namespace RaftKv.Backups;
 /// <param name="file">The change file.</param>
 /// <param name="targetRevision">The revision to restore.</param>
 /// <param name="exactRevision">The revision up to which earlier files provided the exact state.</param>
-internal sealed class PartialChangeFileReplayer(BackupFileName file, long targetRevision, long exactRevision)
+internal sealed class ChangeFilePrefixReplayer(BackupFileName file, long targetRevision, long exactRevision)
 {
     private readonly MissingLeaseRestorer _leaseRestorer = new();
     private readonly List<TransientValues> _transientRules = [];
