@@ -39,6 +39,7 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
         inner.Installed(position);
         probe.TraceEvent("took the state up to", position.Index.Value);
         node.InstalledSnapshotAsNonMember = !probe.Core.Status.Configuration.IsMember(node.Id);
+        OnReplacementCompleted();
     }
 
     public void InstallFailed(string reason)
@@ -121,7 +122,7 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
     {
         inner.StateRebuilt(position);
         probe.TraceEvent("was rebuilt up to", position.Index.Value);
-        node.IsAwaitingRebuild = false;
+        OnReplacementCompleted();
     }
 
     public void Stopped(RaftKvException reason)
@@ -146,5 +147,11 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
         if (reason is { Error: RaftKvError.Faulted, InnerException: { } cause and not StorageException } && cause != node.LastApplyException)
             throw new SimulationException($"Member {node.Id} faulted: {cause.Message}", cause);
         cluster.OnFaulted?.Invoke(node, reason);
+    }
+
+    private void OnReplacementCompleted()
+    {
+        node.IsAwaitingRebuild = false;
+        probe.RunCheck(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.ReplacementCompleted));
     }
 }

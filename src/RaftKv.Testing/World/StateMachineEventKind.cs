@@ -17,4 +17,7 @@ internal enum StateMachineEventKind
 
     /// <summary>The state was replaced by another member's snapshot.</summary>
     Replaced,
+
+    /// <summary>The log has recorded the replacement, and the member has discarded its digests of the old state.</summary>
+    ReplacementCompleted,
 }

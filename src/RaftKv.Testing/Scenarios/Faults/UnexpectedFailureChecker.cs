@@ -8,6 +8,9 @@ namespace RaftKv.Testing.Scenarios;
 /// <summary>Checks that every failure that a member reports is explained by a fault that the fault tracker has recorded.</summary>
 internal sealed class UnexpectedFailureChecker(SimulatedCluster cluster, FaultTracker faultTracker, FaultInjector faultInjector)
 {
+    // A verdict on a diverged state can still arrive between its replacement and the flush that completes the installation.
+    private readonly HashSet<NodeId> _membersReplacingDivergedState = [];
+
     /// <summary>Subscribes to the cluster's callbacks. A violation is thrown from the callback that reports it.</summary>
     public void SubscribeToClusterEvents()
     {
@@ -40,12 +43,18 @@ internal sealed class UnexpectedFailureChecker(SimulatedCluster cluster, FaultTr
         switch (stateEvent)
         {
             case StateMachineEventKind.Opened:
+                _membersReplacingDivergedState.Remove(node.Id);
                 faultTracker.OnRestarted(node);
                 break;
             case StateMachineEventKind.Replaced:
+                if (faultTracker.IsDiverged(node.Id))
+                    _membersReplacingDivergedState.Add(node.Id);
                 faultTracker.OnSnapshotInstalled(node.Id);
                 break;
-            case StateMachineEventKind.Diverged when !faultTracker.IsDamaged(node.Id):
+            case StateMachineEventKind.ReplacementCompleted:
+                _membersReplacingDivergedState.Remove(node.Id);
+                break;
+            case StateMachineEventKind.Diverged when !faultTracker.IsDamaged(node.Id) && !_membersReplacingDivergedState.Contains(node.Id):
                 throw new SimulationException(
                     $"Member {node.Id} was notified that its state differs from the majority's, although the simulation injected no "
                     + "fault into it. Check that the state machine is deterministic.");
