@@ -107,10 +107,8 @@ internal static class StatusCommand
             return;
         }
         string state = failuresTolerated is null ? "and no leader" : $"of which {failuresTolerated} more may fail";
-        output.WriteEscapedLine(
-            $"Cluster {referenceMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {state}. "
-                + $"{referenceMember.ClusterProblemSummary}"
-                .TrimEnd());
+        string summary = $"Cluster {referenceMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {state}.";
+        output.WriteEscapedLine($"{summary} {referenceMember.ClusterProblemSummary}".TrimEnd());
         output.WriteTable(rows, Columns);
     }
 
