@@ -111,8 +111,8 @@ internal static class AllSettings
         "connection string", option.Key, KindOf(option.Key, option.Type), ["query"], (_, text) => Catching(() =>
         {
             RaftKvClientOptions given = new() { EndPoints = $"etcd://a?{option.Key}={Uri.EscapeDataString(text)}" };
-            object? read = typeof(RaftKvClient).Assembly.GetType("RaftKv.Client.Settings.ConnectionStringParser")!.GetMethod("Resolve")!
-                .Invoke(null, BindingFlags.DoNotWrapExceptions, null, [given], null);
+            object? read = typeof(RaftKvClient).Assembly.GetType("RaftKv.Client.Settings.ConnectionStringParser")!
+                .GetMethod("ExpandConnectionString")!.Invoke(null, BindingFlags.DoNotWrapExceptions, null, [given], null);
             return (ValueOf(read, option.Key), "");
         }));
 
