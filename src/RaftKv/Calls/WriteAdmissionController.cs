@@ -29,6 +29,9 @@ internal sealed class WriteAdmissionController(
         : node.IsShortOfSpace ? "The disk is nearly full, so this member rejects puts. Delete keys and compact, or free disk space."
         : null;
 
+    // Otherwise the store's size and alarms mean nothing, and the node rejects the proposal with the actual reason.
+    private bool IsStoreInService => node.Status is { StopReason: null, IsRebuilding: false };
+
     /// <summary>
     /// Lets a command use the reserve if the caller is in a <see cref="ReservedSpaceAccessScope"/>, and checks that the store has room for it.
     /// </summary>
@@ -70,7 +73,7 @@ internal sealed class WriteAdmissionController(
 
     private void ThrowIfRejected(StoreCommand command)
     {
-        if (FindBlockingAlarm(command) is not { } kind)
+        if (FindBlockingAlarm(command) is not { } kind || !IsStoreInService)
             return;
         throw kind != AlarmKind.NoSpace || command.ReserveUse == ReservedSpaceAccessReason.None
             ? CreateAlarmError(kind)
@@ -90,9 +93,9 @@ internal sealed class WriteAdmissionController(
     private bool ShouldWaitForSpace(StoreCommand command, long revision, TimeSpan waitedTime)
     {
         if (waitedTime < DiskReclaimDelay && spaceMonitor.NeedsCheckpointForSpace(command.ReserveUse))
-            return node.Status.StopReason is null;
+            return IsStoreInService;
         bool isLowOnDiskSpace = command.ReserveUse == ReservedSpaceAccessReason.None && spaceMonitor.IsLeaderDiskLow;
-        if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || node.Status.StopReason is not null
+        if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || !IsStoreInService
             || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {
             return false;

@@ -189,6 +189,27 @@ public sealed class FullStoreTests
     }
 
     [Fact]
+    public void A_full_store_whose_member_stops_reports_the_stop_to_waiting_and_later_writes()
+    {
+        Open();
+        UseDefaultHistoryLimit();
+        Fill(60_000);
+        KeyValueStore store = Store;
+        _world.Run(store.DeleteAsync(KeyRange.All));
+        Task<PutResult> waiting = store.PutAsync("waiting", "").AsTask();
+        Assert.False(waiting.IsCompleted);
+
+        Member.Stop();
+
+        RaftKvException[] errors =
+        [
+            Assert.Throws<RaftKvException>(() => _world.Run(new ValueTask<PutResult>(waiting))),
+            Assert.Throws<RaftKvException>(() => _world.Run(store.PutAsync("later", ""))),
+        ];
+        Assert.All(errors, static error => Assert.Equal((RaftKvError.Stopped, WriteOutcome.NotApplied), (error.Error, error.Outcome)));
+    }
+
+    [Fact]
     public void A_full_store_without_a_history_limit_keeps_its_history()
     {
         Open();
