@@ -50,6 +50,7 @@ public sealed class KeyValueWorkload : Workload
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _lastRevision = 1;
     private long _requestedCompactRevision;
+    private long _revisionAtLowDiskSpace;
     private BackupWorkload? _backupWorkload;
     private Task? _finishTask;
 
@@ -77,8 +78,8 @@ public sealed class KeyValueWorkload : Workload
 
     private ErasureWorkload ErasureWorkload => field ??= new ErasureWorkload(this);
 
-    // The newest revision that a client has asked to compact, or that an erasure has compacted.
-    private long CompactRevisionMax => Math.Max(_requestedCompactRevision, ErasureWorkload.ErasedRevision);
+    // The newest revision that a client has asked to compact, that an erasure has compacted, or that a full disk has allowed to be dropped.
+    private long CompactRevisionMax => Math.Max(Math.Max(_requestedCompactRevision, ErasureWorkload.ErasedRevision), _revisionAtLowDiskSpace);
 
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
@@ -226,6 +227,12 @@ public sealed class KeyValueWorkload : Workload
         // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
         if (node is { IsWorking: true })
             _ = StoreOf(node);
+        // A replicated object enables the default history limit. A leader drops such a history before its full disk rejects a write.
+        if (node is { IsWorking: true } && MachineOf(node).Store.Revision > _revisionAtLowDiskSpace
+            && Nodes.Any(static member => member.Disk.CapacityBytes < long.MaxValue) && StoreOf(node).HistoryMonitor.Policy.CanDropHistoryForWrites())
+        {
+            _revisionAtLowDiskSpace = MachineOf(node).Store.Revision;
+        }
         _backupWorkload?.UpdateObjectIntegrity();
     }
 
