@@ -47,6 +47,15 @@ public sealed class LivedLogTests : IDisposable
         Assert.Contains("is damaged", Assert.Throws<EtcdFileException>(() => Read(records)).Message, StringComparison.Ordinal);
 
     [Fact]
+    public void An_invalid_entry_is_reported_at_the_offset_of_its_own_record()
+    {
+        Read("1/1 1/2");
+        long offset = new FileInfo(Path.Combine(_directory, "member/wal", EtcdLogWriter.FirstSegmentName)).Length;
+
+        Assert.Equal(offset, Assert.Throws<EtcdFileException>(() => Read("1/1 1/2 2/10")).Offset);
+    }
+
+    [Fact]
     public void An_unapplied_second_learner_is_dropped_before_etcd_3_6_and_otherwise_rejected()
     {
         static EtcdLogEntry Add(ulong id, ulong kind) => new(1, id, true, new ProtoWriter().WriteNumber(2, kind).WriteNumber(3, id)

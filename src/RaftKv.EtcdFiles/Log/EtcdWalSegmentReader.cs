@@ -18,6 +18,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     private readonly bool _isLastSegment;
     private byte[] _recordBuffer = new byte[4096];
     private long _offset;
+    private long _currentRecordOffset;
     private int _paddingBytes;       // The number of padding bytes after the current record.
 
     /// <param name="path">The file.</param>
@@ -69,7 +70,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     public EtcdFileException DamagedError(long offset, string problem) =>
         EtcdFileException.Damaged(_file.Name, offset, $"the record at that offset {problem}");
 
-    public EtcdFileException DamagedError(string problem) => DamagedError(_offset, problem);
+    public EtcdFileException DamagedError(string problem) => DamagedError(_currentRecordOffset, problem);
 
     public void Dispose() => _file.Dispose();
 
@@ -77,7 +78,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     private bool TryReadFrame(out int length)
     {
         length = 0;
-        _file.Position = _offset;
+        _file.Position = _currentRecordOffset = _offset;
         long remainingBytes = _file.Length - _offset;
         Span<byte> frameHeader = stackalloc byte[FrameHeaderBytes];
         if (remainingBytes < FrameHeaderBytes)
