@@ -140,6 +140,34 @@ public sealed class SecurityTests
         await RefuseAsync("user name is empty", async () => await nobody.GetAsync("a"));
     }
 
+    [Fact]
+    public async Task A_client_with_a_certificate_and_a_password_watches_as_the_user_from_its_first_call()
+    {
+        using CertificateFolder files = new();
+        await using TestServer server = await TestServer.StartSecureAsync(files);
+        RaftKvClientOptions options = new()
+        {
+            EndPoints = $"127.0.0.1:{server.Port}",
+            TrustedCaFile = files["ca.crt"],
+            CertificateFile = files["client.crt"],
+            KeyFile = files["client.key"],
+            User = "root",
+            Password = "secret",
+        };
+        await using RaftKvClient admin = new(options);
+        WatchOptions fromPut = new() { FromRevision = (await admin.PutAsync("a", "1")).Revision };
+        await admin.Administration.Users.AddAsync("root", "secret");
+        await admin.Administration.Users.AddRoleAsync("root");
+        await admin.Administration.Users.GrantRoleAsync("root", "root");
+        await admin.Administration.Users.EnableAsync();
+
+        await using RaftKvClient client = new(options);
+        await using IAsyncEnumerator<WatchBatch> watch = client.WatchAsync(KeyRange.Single("a"), fromPut).GetAsyncEnumerator();
+
+        Assert.True(await watch.MoveNextAsync());
+        Assert.Equal("1", Assert.Single(watch.Current.Events).Current!.ValueText);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -16,13 +16,11 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
 
     public bool HasUser => user is not null;
 
-    /// <summary>
-    /// Whether to log in before the first request. Otherwise a server would use the client certificate's identity, and never ask for a token.
-    /// </summary>
-    public bool MustLogInBeforeFirstRequest => hasCertificate && HasUser && !CurrentHeaders.HasToken && !_isAuthDisabled;
-
     /// <summary>The current request headers.</summary>
     public AuthHeaders CurrentHeaders => Volatile.Read(ref _headers);
+
+    /// <summary>Whether a server that gets these headers would use the client certificate's identity, and never ask for the user's token.</summary>
+    public bool MustLogInBeforeUsing(AuthHeaders headers) => hasCertificate && HasUser && !headers.HasToken && !_isAuthDisabled;
 
     /// <summary>Returns the headers for a request that cannot be retried. It logs in first if there is a user but no token.</summary>
     public async Task<AuthHeaders> GetHeadersAfterLoginAsync(EndpointConnection connection, CancellationToken cancellationToken)

@@ -68,7 +68,7 @@ internal sealed class RetryingCallRunner(
                 TimeSpan connectTimeout = endpoint is null ? balancer.ProbeTimeout : timeout;
                 if (!connection.IsConnected && kind != CallRetryKind.LeaseRenewal)
                     await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
-                if (authenticator.MustLogInBeforeFirstRequest)
+                if (authenticator.MustLogInBeforeUsing(headers))
                     headers = await authenticator.GetHeadersAfterLoginAsync(connection, deadline.Token).ConfigureAwait(false);
                 Metadata metadata = kind == CallRetryKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata;
                 CallOptions options = new(metadata, cancellationToken: deadline.Token);
@@ -82,7 +82,7 @@ internal sealed class RetryingCallRunner(
                 error = e;
             }
             catch (Exception e) when (e is IOException or HttpRequestException
-                || (e is OperationCanceledException && authenticator.MustLogInBeforeFirstRequest))
+                || (e is OperationCanceledException && authenticator.MustLogInBeforeUsing(headers)))
             {
                 // A broken stream does not always come with a status.
                 error = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));

@@ -92,6 +92,8 @@ internal sealed class SharedStreamWatchGroup(
             try
             {
                 await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopping).ConfigureAwait(false);
+                if (authenticator.MustLogInBeforeUsing(headers))
+                    headers = await authenticator.GetHeadersAfterLoginAsync(connection, stopping).ConfigureAwait(false);
                 await RunStreamAsync(connection, headers, () =>
                 {
                     if (failureCount > 0)
