@@ -57,7 +57,8 @@ public sealed class ToolTests
         Assert.True(measured.GetProperty("requests/s").GetDouble() > 0);
         JsonElement member = Json(await Tool.SucceedAsync("top", "--once", endpoints, "-o", "json")).GetProperty("members")[0];
         Assert.Equal(("leader", 201), (member.GetProperty("role").GetString(), member.GetProperty("revision").GetInt64()));
-        string file = Path.Combine(sample.Root, "saved.db");
+        // The export must not take this name for its temporary snapshot.
+        string file = Path.Combine(sample.Root, "out.snapshot");
         Assert.Equal(file, Json(await Tool.SucceedAsync("snapshot", "save", file, endpoints, "-o", "json")).GetProperty("file").GetString());
         JsonElement exported = Json(await Tool.SucceedAsync("export", $"--output={Path.Combine(sample.Root, "out")}", endpoints, "-o", "json"));
         Assert.Equal(201, exported.GetProperty("revision").GetInt64());

@@ -79,7 +79,7 @@ internal static class ExportToEtcdCommand
         using EtcdConnection connection = member;
         ulong clusterId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).ClusterId;
         IReadOnlyList<EtcdMemberInfo> members = await connection.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        string snapshotPath = Path.TrimEndingDirectorySeparator(folder) + ".snapshot";
+        string snapshotPath = $"{Path.TrimEndingDirectorySeparator(folder)}.{Guid.NewGuid():N}.snapshot";
         try
         {
             await using (FileStream file = OwnerOnlyFiles.Create(snapshotPath))
