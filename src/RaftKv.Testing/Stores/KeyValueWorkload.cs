@@ -100,8 +100,10 @@ public sealed class KeyValueWorkload : Workload
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) openStore))
             _ = openStore.Store.DisposeAsync().AsTask();
 
-        // Dispose of the state machine directly, because the store would wait for readers of the dead process.
-        ((KeyValueStateMachine)machine).Dispose();
+        // End the watches and dispose of the state machine directly, because the store would wait for readers and timers of the dead process.
+        KeyValueStateMachine storeMachine = (KeyValueStateMachine)machine;
+        storeMachine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
+        storeMachine.Dispose();
     }
 
     /// <inheritdoc/>
